@@ -7,6 +7,7 @@
 //! | orderly POP or gRPC consumer | an orderly pop |
 //! | pull or lite pull consumer | a subscription in its heartbeat |
 //! | producer | a message with a sharding key |
+//! | JMS producer | any message, because the gateway chooses its queue by a key |
 
 use access::JMS_REPLY_TOPIC;
 use protocol::bodies::heartbeat::{ConsumeType, ConsumerData};
@@ -21,7 +22,7 @@ use super::state::Catalog;
 use crate::base::clock::{blocking, now_ms};
 use crate::base::tenant::Tenant;
 
-/// The topic of a connection's last message with a sharding key. It saves the next such messages a lookup.
+/// The topic of a connection's last ordered message. It saves the next such messages a lookup.
 #[derive(Default)]
 pub struct LastKeyedTopic {
     /// The generation of the topic table in which it needed no mark.
@@ -30,7 +31,7 @@ pub struct LastKeyedTopic {
 }
 
 impl LastKeyedTopic {
-    /// Marks the topic of a message with a sharding key.
+    /// Marks the topic of a message with a sharding key, or from a JMS producer.
     #[inline(never)]
     pub fn on_send(&mut self, catalog: &Catalog, topic: &str) {
         let generation = catalog.topics.generation();

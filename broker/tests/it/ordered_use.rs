@@ -47,7 +47,7 @@ async fn a_topic_that_is_used_in_order_stays_marked_unless_it_declines() {
     let server = Unflushed::start(dir.path(), &settings).await;
     let mut wire = server.connect().await;
 
-    let ordered = ["locked", "popped", "pulled", "keyed", "keyed-in-go"];
+    let ordered = ["locked", "popped", "pulled", "keyed", "keyed-in-go", "jms"];
     for topic in ordered.into_iter().chain(["concurrent", "declined", TRACE_TOPIC]) {
         wire.create_topic(topic, "1", "6").await;
         assert_eq!(wire.put(topic, "without a key", "").await.code, ResponseCode::SUCCESS);
@@ -61,6 +61,7 @@ async fn a_topic_that_is_used_in_order_stays_marked_unless_it_declines() {
     subscribe(&mut wire, "lite", "CONSUME_ACTIVELY", "pulled").await;
     wire.put("keyed", "1", KEYED).await;
     wire.put("keyed-in-go", "1", "SHARDING_KEY\u{1}k\u{2}").await;
+    wire.put("jms", "1", "__AMQP\u{1}T\u{2}").await;
 
     pop(&mut wire, "concurrent", "false").await;
     subscribe(&mut wire, "push", "CONSUME_PASSIVELY", "concurrent").await;

@@ -50,6 +50,8 @@ pub mod names {
     pub const SHARDING_KEY: &str = "__SHARDINGKEY";
     /// The key by which the Go remoting client chooses a queue.
     pub const GO_SHARDING_KEY: &str = "SHARDING_KEY";
+    /// The headers of a message from a JMS or AMQP producer.
+    pub const AMQP_ENVELOPE: &str = "__AMQP";
     pub const LITE_TOPIC: &str = "__LITE_TOPIC";
     pub const MULTI_DISPATCH: &str = "INNER_MULTI_DISPATCH";
     pub const MULTI_QUEUE_OFFSET: &str = "INNER_MULTI_QUEUE_OFFSET";
@@ -115,8 +117,8 @@ pub struct Reserved<'p> {
     pub priority: bool,
     /// `TIMER_DEL_UNIQKEY` is present.
     pub cancels_timer: bool,
-    /// `__SHARDINGKEY` or `SHARDING_KEY` is present.
-    pub has_sharding_key: bool,
+    /// `__SHARDINGKEY` or `SHARDING_KEY` is present, or `__AMQP`, because JMS promises the order of a session's sends.
+    pub is_ordered: bool,
 }
 
 /// Finds the reserved properties in one pass.
@@ -157,7 +159,7 @@ impl<'p> Reserved<'p> {
             names::POP_HANDLE => self.pop_handle = true,
             names::PRIORITY => self.priority = true,
             names::TIMER_DEL_UNIQKEY => self.cancels_timer = true,
-            names::SHARDING_KEY | names::GO_SHARDING_KEY => self.has_sharding_key = true,
+            names::SHARDING_KEY | names::GO_SHARDING_KEY | names::AMQP_ENVELOPE => self.is_ordered = true,
             _ => {}
         }
     }

@@ -28,7 +28,6 @@ use crate::message::{CONTENT_TYPE, Outgoing, is_user_property};
 /// Limit on the encoded message annotations that consumers add to a message.
 pub const MAX_ADDED_ANNOTATIONS: usize = 4 << 10;
 
-const ENVELOPE: &str = "__AMQP";
 const CORRELATION_ID: &str = "JMSCorrelationID";
 const TYPE: &str = "JMSType";
 /// Values of `x-opt-jms-msg-type`.
@@ -85,7 +84,7 @@ impl<'a> Sections<'a> {
         };
         let mut message = Outgoing::new(whole.slice_ref(body));
         let header_sections = concat(&[self.header, self.annotations, self.properties, self.application]);
-        message.set(ENVELOPE, &format!("{form}{}", BASE64.encode(header_sections)))?;
+        message.set(names::AMQP_ENVELOPE, &format!("{form}{}", BASE64.encode(header_sections)))?;
         let delay = || Some(now_ms.saturating_add(self.annotations.get("x-opt-delivery-delay").long()?));
         if let Some(due) =
             self.annotations.get("x-opt-delivery-time").long().or_else(delay).filter(|due| *due > now_ms)
@@ -122,7 +121,7 @@ pub struct Stored<'a> {
 
 impl<'a> Stored<'a> {
     pub fn new(record: Record<'a>) -> Stored<'a> {
-        let opened = properties::get(record.properties, ENVELOPE).and_then(|envelope| {
+        let opened = properties::get(record.properties, names::AMQP_ENVELOPE).and_then(|envelope| {
             let (form, header_sections) = envelope.as_bytes().split_first()?;
             Some((
                 Some(*form),

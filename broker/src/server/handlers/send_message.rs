@@ -54,22 +54,15 @@ pub struct PendingSend {
     pub uniq_key: UniqKey,
     /// Whether the message names a client that expects a reply.
     expects_reply: bool,
-    /// Whether a producer has chosen the queue by a key that a message carries.
-    has_sharding_key: bool,
+    /// Whether a message shows that its producer has chosen the queue by a key.
+    is_ordered: bool,
 }
 
 impl PendingSend {
     /// Describes a send whose one record was appended on its own.
     pub(super) fn single(caller: Caller, queue_id: u32, uniq_key: &str) -> PendingSend {
         let uniq_key = UniqKey::new(uniq_key);
-        PendingSend {
-            caller,
-            records: 0..1,
-            queue_id,
-            uniq_key,
-            expects_reply: false,
-            has_sharding_key: false,
-        }
+        PendingSend { caller, records: 0..1, queue_id, uniq_key, expects_reply: false, is_ordered: false }
     }
 }
 
@@ -186,7 +179,7 @@ pub fn prepare(
         queue_id,
         uniq_key: UniqKey::Other("".into()),
         expects_reply: false,
-        has_sharding_key: false,
+        is_ordered: false,
     };
 
     if request.batch {
@@ -199,7 +192,7 @@ pub fn prepare(
     if pending.expects_reply {
         auth::record_requester(broker, peer, frame, &request);
     }
-    if pending.has_sharding_key {
+    if pending.is_ordered {
         last.keyed.on_send(broker, &request.topic);
     }
     pending.records.end = batch.len();
@@ -375,7 +368,7 @@ fn push_one(
 
     check_properties(record.properties_len())?;
     pending.expects_reply = reserved.has_reply_to;
-    pending.has_sharding_key = reserved.has_sharding_key;
+    pending.is_ordered = reserved.is_ordered;
 
     if reserved.priority {
         return push_by_priority(broker, frame, queue, record, &reserved, batch, pending);
@@ -597,7 +590,7 @@ fn push_batch(
         let reserved = properties::reserved(item.properties);
         if pending.records.start == batch.len() {
             pending.uniq_key = UniqKey::new(outer.uniq_key.or(reserved.uniq_key).unwrap_or(""));
-            pending.has_sharding_key = outer.has_sharding_key || reserved.has_sharding_key;
+            pending.is_ordered = outer.is_ordered || reserved.is_ordered;
         }
         push(queue.clone(), &single, &reserved, reserved.uniq_key, batch);
         rest = remaining;
