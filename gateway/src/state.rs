@@ -46,7 +46,7 @@ impl Gateway {
         let (cluster, permissions) = process.clients(&config, None);
         let bytes = Budget::new("maxBufferedBytes", config.max_buffered_bytes);
         Arc::new(Gateway {
-            outages: Outages::new(&cluster, config.send_timeout),
+            outages: Outages::new(&cluster),
             cluster,
             permissions,
             acceptor: process.tls.acceptor(Port::Listener(settings::tls::GATEWAY_PORT.to_owned())),

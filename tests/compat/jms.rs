@@ -225,6 +225,7 @@ fn serve_outage(cluster: &Cluster, request: &[&str]) -> String {
     };
     match *request {
         ["groups", topic] => return routed_groups(cluster, topic).to_string(),
+        ["listed", topic] => return route(cluster, topic).order_topic_conf.is_some().to_string(),
         ["topic", name, group, perm] => put_topic(cluster, group.parse().unwrap(), name, perm),
         ["subscribed", name, group] => {
             let code = RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG;
@@ -315,11 +316,16 @@ fn create_topic(cluster: &Cluster, name: &str) {
 }
 
 fn routed_groups(cluster: &Cluster, topic: &str) -> usize {
+    // A broker group that only stores a topic's queue list has no queues.
+    route(cluster, topic).queue_datas.iter().filter(|group| group.read_queue_nums > 0).count()
+}
+
+fn route(cluster: &Cluster, topic: &str) -> TopicRouteData {
     let mut connection =
         Connection::connect(&cluster.name_server(0)).unwrap().with_timeout(DEADLINE).unwrap();
     let response =
         connection.call(RequestCode::GET_ROUTEINFO_BY_TOPIC, &Fields(&[("topic", topic)]), b"").unwrap();
-    TopicRouteData::decode(&response.body).map_or(0, |route| route.queue_datas.len())
+    TopicRouteData::decode(&response.body).unwrap_or_default()
 }
 
 /// Waits until the gateway has released all state of its disconnected clients.

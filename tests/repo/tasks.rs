@@ -88,7 +88,6 @@ const FINITE_WORK: &[&str] = &[
     "crates/daemon/src/tasks/panics.rs",
     "crates/frontend/src/cluster.rs",
     "crates/frontend/src/cluster/cache.rs",
-    "gateway/src/amqp/destination.rs",
     "gateway/src/amqp/reader.rs",
     "gateway/src/mqtt/lease.rs",
     "gateway/src/outages.rs",

@@ -18,7 +18,6 @@ use protocol::requests::Fields;
 use remoting::Caller;
 use settings::broker as key;
 use tokio::time::Instant;
-use tracing::warn;
 
 use super::pending_send::PendingSend;
 use super::terminus::QUEUE_GROUP_PREFIX;
@@ -41,7 +40,8 @@ pub async fn open(gateway: &Arc<Gateway>, topic: &str, caller: Option<&Caller>) 
 
 /// Checks a batch against the current state of a master, as far as that is possible without storing it.
 pub async fn check(gateway: &Gateway, route: &Topic, batch: &[PendingSend]) -> Result<()> {
-    let (topic, deadline) = (&*batch[0].topic, Instant::now() + gateway.outages.max_wait);
+    let topic = &*batch[0].topic;
+    let deadline = Instant::now() + gateway.config.send_timeout / 3;
     let check_at = |broker| async move {
         let config = topic_config(gateway, broker, topic, deadline).await?.ok_or_else(|| missing(topic))?;
         require!(perm::is_writeable(config.perm), Forbidden, "topic {topic} is read-only");
@@ -75,7 +75,8 @@ pub async fn check(gateway: &Gateway, route: &Topic, batch: &[PendingSend]) -> R
     first_success(checks).await.inspect_err(|_| gateway.cluster.topics.mark_stale(topic))
 }
 
-/// Creates a topic in all available broker groups, and waits for its route.
+/// Creates a topic in all available broker groups, and waits for its route. The others do not get it later,
+/// because producers would move there, past their unconsumed messages.
 async fn create(gateway: &Arc<Gateway>, topic: &str, caller: Option<&Caller>) -> Result<Arc<Topic>> {
     let (cluster, deadline) = (&gateway.cluster, Instant::now() + gateway.config.send_timeout);
     let names = cluster.broker_names().await;
@@ -92,11 +93,6 @@ async fn create(gateway: &Arc<Gateway>, topic: &str, caller: Option<&Caller>) ->
         let created =
             gateway.outages.call_available(found.iter().map(|found| found.0).collect(), put).await?;
         brokers.extend(created.iter().filter_map(|(broker, is_created)| is_created.then_some(*broker)));
-        let unavailable = names.iter().filter(|name| created.iter().all(|(broker, _)| broker != name));
-        for broker in unavailable.filter(|_| !brokers.is_empty()) {
-            let (origin, topic, caller) = (brokers[0].to_owned(), topic.to_owned(), caller.cloned());
-            tokio::spawn(put_later(gateway.clone(), broker.clone(), origin, topic, is_expected, caller));
-        }
     }
     if brokers.is_empty() {
         return Err(missing(topic));
@@ -146,33 +142,6 @@ pub async fn put(
     let fields = Fields(&fields);
     let request = Request::new(RequestCode::UPDATE_AND_CREATE_TOPIC, &fields).charged_to(caller);
     gateway.cluster.call_with_retry(broker, request, deadline).await.map(|_| true)
-}
-
-/// Adds a topic that was created in `origin` to a broker group that was unavailable then. The brokers' `maxTopics` bounds
-/// the number of these tasks.
-async fn put_later(
-    gateway: Arc<Gateway>,
-    broker: String,
-    origin: String,
-    topic: String,
-    is_expected: bool,
-    caller: Option<Caller>,
-) {
-    gateway.outages.wait_for_end(&broker).await;
-    let deadline = Instant::now() + gateway.config.send_timeout;
-    let add = async {
-        let is_deleted = topic_config(&gateway, &origin, &topic, deadline).await?.is_none();
-        if !is_deleted && topic_config(&gateway, &broker, &topic, deadline).await?.is_none() {
-            put(&gateway, &broker, &topic, is_expected, caller.as_ref(), deadline).await?;
-        }
-        Ok::<(), ResponseError>(())
-    };
-    if let Err(error) = add.await {
-        warn!(
-            broker,
-            "cannot add a topic to a broker group; run gantry topic create '{topic}': {}", error.message
-        );
-    }
 }
 
 /// Returns whether a topic is the dead letter queue of an existing consumer group or JMS queue. Brokers would create it

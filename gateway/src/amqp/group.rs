@@ -363,7 +363,7 @@ impl<'a> Group<'a> {
         for (broker, master) in masters.iter().filter(|(broker, _)| is_target(broker)) {
             let deadline = now + if outages.is_unresponsive(broker) { HEDGE_DELAY } else { CALL_TIMEOUT };
             calls.push(async move {
-                master.call(request, deadline).await.inspect_err(|_| outages.on_no_response(broker, now))
+                master.call(request, deadline).await.inspect_err(|_| outages.on_no_response(broker))
             });
         }
         join_all(calls).await.into_iter().flatten().collect()

@@ -12,6 +12,7 @@ use super::endpoint::Delivery;
 use super::error::Error;
 use super::pending_send::PendingSend;
 use crate::peer::Peer;
+use crate::send::Key;
 
 const MAX_BATCH_BYTES: usize = 256 << 10;
 
@@ -62,13 +63,8 @@ impl Sender {
     pub async fn store(&self, sends: &[PendingSend]) -> Result<(), ResponseError> {
         let (peer, Some(first)) = (&self.peer, sends.first()) else { return Ok(()) };
         let messages = Vec::from_iter(sends.iter().map(|send| send.message.clone()));
-        let send = || async {
-            match first.group() {
-                // In another broker group, these messages would overtake the earlier ones of their message group.
-                Some(group) => peer.send(&first.topic, Some(group), &messages).await,
-                None => peer.send_to_available(&first.topic, &self.key, &messages).await,
-            }
-        };
+        let key = first.group().map_or(Key::Producer(&self.key), Key::Message);
+        let send = || peer.send(&first.topic, key, &messages);
         match send().await {
             Err(error) if error.code == Code::TopicNotFound => {
                 destination::open(&peer.gateway, &first.topic, peer.caller.as_ref()).await?;

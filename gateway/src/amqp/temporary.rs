@@ -102,10 +102,9 @@ async fn create(gateway: &Arc<Gateway>) -> Result<String, Error> {
 /// Creates the topic in one more broker group and waits for its route. After a failure, the next temporary destination
 /// tries again.
 async fn extend(gateway: &Gateway, broker: &str) {
-    let started = Instant::now();
-    match destination::put(gateway, broker, TOPIC, true, None, started + CALL_TIMEOUT).await {
+    match destination::put(gateway, broker, TOPIC, true, None, Instant::now() + CALL_TIMEOUT).await {
         Ok(_) => _ = destination::await_route(gateway, TOPIC, &[broker]).await,
-        Err(error) if error.code == Code::ProxyTimeout => gateway.outages.on_no_response(broker, started),
+        Err(error) if error.code == Code::ProxyTimeout => gateway.outages.on_no_response(broker),
         Err(error) => {
             let details = format_args!("to create topic {TOPIC} at {broker}: {}", error.message);
             gateway.counters(Protocol::Amqp).record_rejection("temporary", details);

@@ -23,6 +23,7 @@ use super::reason::Rejection;
 use crate::Config;
 use crate::message::Outgoing;
 use crate::peer::Peer;
+use crate::send::Key;
 
 /// Whether each topic is one of these. Unlike the cache of routes, it also remembers the names that are no topics.
 pub struct Topics(Cache<bool>);
@@ -73,7 +74,7 @@ pub async fn copy_of(mqtt: &Arc<Mqtt>, message: &Message) -> Result<Option<Copy>
 pub async fn store(peer: &Peer, copies: Vec<Copy>) -> Result<(), Rejection> {
     for same in copies.chunk_by(|a, b| a.name == b.name) {
         let messages: Vec<_> = same.iter().map(|copy| copy.message.clone()).collect();
-        match peer.send(&same[0].topic, Some(&same[0].name), &messages).await {
+        match peer.send(&same[0].topic, Key::Message(&same[0].name), &messages).await {
             // The home group has counted them.
             Ok(()) => _ = peer.counters().messages_in.fetch_sub(messages.len() as u64, Relaxed),
             Err(error) if error.code == Code::TopicNotFound => {}

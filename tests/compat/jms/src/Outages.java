@@ -8,12 +8,15 @@ public class Outages extends Checks {
     /** A late broker group is read from five seconds before a subscription's start. */
     private static final long CLOCK_SKEW_MS = 5000;
     private final ExecutorService threads = Executors.newCachedThreadPool();
+    private final List<JMSContext> producers = new ArrayList<>();
+    /** The texts whose sends have returned, in the order of each producer. */
+    private final List<String> sent = new CopyOnWriteArrayList<>();
 
-    public void clientsContinueWhileABrokerGroupIsFrozen() throws Exception {
+    public void clientsContinueInOrderWhileABrokerGroupIsFrozen() throws Exception {
         continueWithout("freeze", 1);
     }
 
-    public void clientsContinueWhileABrokerGroupIsKilled() throws Exception {
+    public void clientsContinueInOrderWhileABrokerGroupIsKilled() throws Exception {
         continueWithout("kill", 0);
     }
 
@@ -58,21 +61,24 @@ public class Outages extends Checks {
     }
 
     private void continueWithout(String fault, int group) throws Exception {
-        List<JMSContext> producers = new ArrayList<>();
         for (int i = 0; i < PRODUCERS; i++) producers.add(open((i % 2 == 0 ? C : D) + "?jms.clientID=producer-" + i));
         JMSContext here = open(C + "?jms.clientID=" + fault + "-here"), there = open(D + "?jms.clientID=" + fault + "-there");
         here.createDurableConsumer(topic, "old").close();
         there.createDurableConsumer(topic, "replaced", "JMSType = 'other'", false).close();
-        Set<String> before = sendUntilStoredIn(group, producers, "before"), moved, during;
+        sendUntilStoredIn(group, "before");
         long sentAt = System.currentTimeMillis();
+        until("the topic to get its queue list", () -> ask("automatic listed " + name).equals("true"));
 
+        var created = here.createQueue(fault + "-new");
+        Set<String> refused = new HashSet<>();
+        Set<String> during;
+        Map<JMSConsumer, List<String>> received = new HashMap<>();
         Map<JMSConsumer, Set<String>> backlogs = new HashMap<>();
         ask("automatic " + fault + " " + group);
         try {
-            moved = sendEach(producers, "moved", 3);
+            List<JMSContext> continuing = sendOrWait(refused);
             Thread.sleep(Math.max(0, sentAt + CLOCK_SKEW_MS + 100 - System.currentTimeMillis()));
-            Set<String> backlog = new HashSet<>(before);
-            backlog.addAll(moved);
+            Set<String> backlog = new HashSet<>(sent);
             backlogs.put(here.createConsumer(queue), backlog);
             backlogs.put(here.createDurableConsumer(topic, "old"), backlog);
             backlogs.put(here.createDurableConsumer(topic, "new"), Set.of());
@@ -80,64 +86,98 @@ public class Outages extends Checks {
             backlogs.put(there.createSharedConsumer(topic, "shared"), Set.of());
             backlogs.put(there.createDurableConsumer(topic, "replaced"), Set.of());
             here.createSharedDurableConsumer(topic, "away").close();
-            during = sendEach(producers, "during", 10);
+            during = sendEach(continuing, "during", 10);
             for (var one : backlogs.entrySet()) {
                 List<String> got = receiveAll(one.getKey(), during);
                 one.setValue(without(one.getValue(), got));
-                for (int i = 0; i < PRODUCERS; i++) {
-                    String prefix = "during " + i + " ";
-                    equal(numbers(10).stream().map(prefix::concat).toList(), got.stream().filter(text -> text.startsWith(prefix)).toList());
-                }
+                received.put(one.getKey(), got);
             }
             refused("InvalidClientID", () -> open(D + "?jms.clientID=" + fault + "-here"));
             JMSContext late = open(D + "?jms.clientID=" + fault + "-late");
             TemporaryQueue temporary = late.createTemporaryQueue();
-            here.createProducer().send(temporary, "reply");
+            continuing.get(0).createProducer().send(temporary, "reply");
             equal(List.of("reply"), texts(late.createConsumer(temporary), 1));
-            here.createProducer().send(here.createQueue(fault + "-new"), "x");
-            equal(List.of("x"), texts(there.createConsumer(there.createQueue(fault + "-new")), 1));
+            for (JMSContext jms : producers) jms.createProducer().send(created, "x");
+            equal(Collections.nCopies(PRODUCERS, "x"), texts(there.createConsumer(created), PRODUCERS));
         } finally {
             ask("automatic recover " + group);
         }
 
-        until("the new topic to reach the broker group", () -> ask("automatic groups " + fault + "-new").equals("2"));
         // The name servers omit a killed broker group, so there the subscription waits for its next consumer.
         if (fault.equals("freeze")) {
             until("the idle subscription to reach the broker group", () -> ask("automatic subscribed jms-durable-freeze-here%%away " + group).equals("true"));
         }
-        Set<String> after = sendUntilStoredIn(group, producers, "after");
-        backlogs.put(here.createSharedDurableConsumer(topic, "away"), during);
+        Set<String> after = sendUntilStoredIn(group, "after");
+        JMSConsumer away = here.createSharedDurableConsumer(topic, "away");
+        backlogs.put(away, during);
         for (var one : backlogs.entrySet()) {
             Set<String> expected = new HashSet<>(one.getValue());
             expected.addAll(after);
-            // A message that was in flight to the frozen master is stored again when it resumes.
-            equal(Set.of(), without(without(Set.copyOf(receiveAll(one.getKey(), expected)), expected), moved));
+            List<String> rest = receiveAll(one.getKey(), expected);
+            // A message that was in flight to the frozen master is stored when it resumes.
+            rest.removeAll(refused);
+            equal(expected, Set.copyOf(rest));
+
+            // What is fetched for a consumer while it closes returns through the retry topic, and loses its position.
+            if (one.getKey() == away) continue;
+            List<String> got = received.get(one.getKey());
+            got.addAll(rest);
+            for (int i = 0; i < PRODUCERS; i++) equal(ofProducer(i, sent.stream().filter(got::contains).toList()), ofProducer(i, got));
         }
+        equal(false, refused.isEmpty());
+
+        // No producer leaves the broker group in which a topic was created.
+        until("the new topic to get its queue list", () -> ask("automatic listed " + fault + "-new").equals("true"));
+        for (JMSContext jms : producers) jms.createProducer().send(created, "y");
+        equal("" + 2 * PRODUCERS, ask("automatic stored " + fault + "-new " + (1 - group)));
+    }
+
+    /** Sends one message from each producer. Returns those that succeed, and adds the texts of the others to the set. */
+    private List<JMSContext> sendOrWait(Set<String> refused) throws Exception {
+        List<Future<?>> sending = new ArrayList<>();
+        for (JMSContext jms : producers) sending.add(threads.submit(() -> sendEach(List.of(jms), "first", 1)));
+
+        List<JMSContext> continuing = new ArrayList<>();
+        for (int i = 0; i < PRODUCERS; i++) {
+            try {
+                sending.get(i).get();
+                continuing.add(producers.get(i));
+            } catch (ExecutionException failure) {
+                if (!(failure.getCause().getCause() instanceof JMSRuntimeException)) throw failure;
+                refused.add("first " + i + " " + numbers(1).get(0));
+            }
+        }
+        return continuing;
+    }
+
+    private static List<String> ofProducer(int number, List<String> texts) {
+        return texts.stream().filter(text -> text.contains(" " + number + " ")).toList();
     }
 
     /** Sends from all producers until a broker group has stored one of the messages. */
-    private Set<String> sendUntilStoredIn(int group, List<JMSContext> producers, String label) throws Exception {
-        Set<String> sent = new HashSet<>();
+    private Set<String> sendUntilStoredIn(int group, String label) throws Exception {
+        Set<String> added = new HashSet<>();
         until("producers to use broker group " + group, () -> {
             String stored = ask("automatic stored " + name + " " + group);
-            sent.addAll(sendEach(producers, label + sent.size(), 1));
+            added.addAll(sendEach(producers, label + added.size(), 1));
             if (!stored.equals(ask("automatic stored " + name + " " + group))) return true;
             Thread.sleep(1000);
             return false;
         });
-        return sent;
+        return added;
     }
 
-    private Set<String> sendEach(List<JMSContext> producers, String label, int count) throws Exception {
-        Set<String> sent = new HashSet<>();
+    private Set<String> sendEach(List<JMSContext> senders, String label, int count) throws Exception {
+        List<String> added = new ArrayList<>();
         List<Future<?>> sending = new ArrayList<>();
-        for (JMSContext jms : producers) {
+        for (JMSContext jms : senders) {
             List<String> texts = numbers(count).stream().map(number -> label + " " + producers.indexOf(jms) + " " + number).toList();
             sending.add(threads.submit(() -> texts.forEach(text -> jms.createProducer().send(queue, text))));
-            sent.addAll(texts);
+            added.addAll(texts);
         }
         for (var one : sending) one.get();
-        return sent;
+        sent.addAll(added);
+        return new HashSet<>(added);
     }
 
     /** Receives until all of the expected messages have come. */
