@@ -11,8 +11,8 @@ use protocol::binary::Binary;
 use protocol::codes::RequestCode;
 use protocol::mqtt::names::property;
 use protocol::mqtt::{
-    Delete, InFlight, ListRetained, ListSessions, RetainedPage, SessionKey, SessionPage, SessionState,
-    SessionSummary, Status,
+    Delete, InFlight, ListRetained, ListSessions, NEVER_EXPIRES_S, RetainedPage, SessionKey, SessionPage,
+    SessionState, SessionSummary, Status,
 };
 
 use crate::AdminError;
@@ -91,9 +91,10 @@ pub fn expires_ms(message: &ReceivedMessage) -> Option<i64> {
     message.property(property::EXPIRES)?.parse().ok()
 }
 
-/// Returns when an offline session expires, in Unix milliseconds.
+/// Returns when an offline session expires, in Unix milliseconds, if it ever does.
 pub fn session_expires_ms(session: &SessionSummary) -> Option<i64> {
-    (!session.is_connected).then(|| session.changed_ms.saturating_add(i64::from(session.expiry_s) * 1_000))
+    let expires = !session.is_connected && session.expiry_s != NEVER_EXPIRES_S;
+    expires.then(|| session.changed_ms.saturating_add(i64::from(session.expiry_s) * 1_000))
 }
 
 /// Returns the packet with which the client continues a delivery.

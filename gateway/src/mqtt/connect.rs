@@ -143,7 +143,7 @@ async fn open<'a>(
     let requested_expiry_s = if encoder.is_v5 {
         connect.properties.session_expiry_interval.unwrap_or(0)
     } else {
-        if connect.clean_start { 0 } else { u32::MAX }
+        if connect.clean_start { 0 } else { mqtt::NEVER_EXPIRES_S }
     };
     let key = SessionKey { client_id: client_id.to_string(), user: login.user().unwrap_or("").to_owned() };
     let given_user = connect.username.as_deref().filter(|user| user.len() <= frontend::users::MAX_USER_NAME);

@@ -56,6 +56,21 @@ fn a_session_gets_at_any_gateway_what_all_broker_groups_stored_while_it_was_away
 }
 
 #[test]
+fn a_session_lasts_as_long_as_its_client_asks_unless_the_settings_have_a_maximum() {
+    let limited = [("mqttMaxSessionExpiryMillis", "60000")];
+    for (settings, expected) in [(&[][..], None), (&limited, Some(60))] {
+        let fixture = Fixture::start(settings);
+        let mut device = Client::open(fixture.gateway.mqtt);
+        device.send(changed(persistent("device"), |c| c.properties.session_expiry_interval = Some(u32::MAX)));
+        let Some(Packet::Connack(ack)) = device.packet() else { panic!("expected CONNACK") };
+        assert_eq!(ack.properties.session_expiry_interval, expected);
+
+        let described = fixture.gantry("mqtt session describe device");
+        assert_eq!(described.contains("never"), expected.is_none(), "{described}");
+    }
+}
+
+#[test]
 fn unfinished_exchanges_continue_with_their_packet_ids_after_the_gateway_is_killed() {
     let fixture = Fixture::pair(&[]);
     let mut sender = Client::resume(fixture.gateway.mqtt, persistent("sender")).0;

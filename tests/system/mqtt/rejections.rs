@@ -22,7 +22,6 @@ fn mqtt_5_clients_get_a_reason_code() {
     let Some(Packet::Connack(mut ack)) = client.packet() else { panic!("expected CONNACK") };
     assert!(!ack.session_present && ack.properties.assigned_client_id.take().is_some());
     let announced = ConnackProperties {
-        session_expiry_interval: Some(7 * 24 * 3600),
         topic_alias_max: Some(64),
         receive_max: Some(64),
         max_packet_size: Some(129 << 10),

@@ -5,7 +5,7 @@ use admin::mqtt::{Home, session_expires_ms, session_json, state_json};
 use anyhow::{Context, bail, ensure};
 use clap::{Args, Subcommand};
 use client::now_ms;
-use protocol::mqtt::{SessionKey, SessionState, SessionSummary};
+use protocol::mqtt::{NEVER_EXPIRES_S, SessionKey, SessionState, SessionSummary};
 use serde_json::json;
 
 use super::{or_dash, print_fields};
@@ -123,6 +123,7 @@ async fn describe(home: &Home, session: &SessionSummary, format: Format) -> anyh
     let expires = match session_expires_ms(session) {
         Some(ms) => time::format(ms),
         None if session.expiry_s == 0 => "with its connection".to_owned(),
+        None if session.expiry_s == NEVER_EXPIRES_S => "never".to_owned(),
         None => format!("{interval} after its connection ends"),
     };
     print_fields(&[
@@ -196,13 +197,14 @@ async fn delete(
 }
 
 fn row(session: &SessionSummary, now_ms: i64) -> [String; 8] {
+    let no_time = if session.expiry_s == NEVER_EXPIRES_S { "never" } else { "-" };
     [
         session.key.client_id.clone(),
         or_dash(&session.key.user),
         connection(session).to_owned(),
         or_dash(session.will.as_deref().unwrap_or_default()),
         format::time((now_ms - session.changed_ms).max(0)),
-        session_expires_ms(session).map_or("-".to_owned(), |ms| format::time((ms - now_ms).max(0))),
+        session_expires_ms(session).map_or(no_time.to_owned(), |ms| format::time((ms - now_ms).max(0))),
         session.subscriptions.to_string(),
         session.in_flight.to_string(),
     ]

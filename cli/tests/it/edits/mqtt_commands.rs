@@ -146,11 +146,7 @@ fn sessions(cluster: &Cluster) {
     let of_app = format!("{LAMP},--session-user,app");
     let describe = format!("mqtt,session,describe,{of_app}");
     cluster.until_json(&describe, "connected will in_flight_count", json!([[true, "home/lamp", 1]]));
-    cluster.prints(
-        &describe,
-        0,
-        &["after its connection ends", "\ncommands/+ 1 -", " 1 PUBACK dev-broker-0 "],
-    );
+    cluster.prints(&describe, 0, &["expires never", "\ncommands/+ 1 -", " 1 PUBACK dev-broker-0 "]);
     cluster.prints(&format!("mqtt,session,delete,{of_app}"), 0, &["app deleted", "published to home/lamp"]);
     lamp.read_to_end(&mut Vec::new()).unwrap();
     cluster.until_json("mqtt,sessions", "user", json!([["ops"], ["ops"]]));

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use admin::format::bytes;
 use admin::mqtt::{self, Home, session_json};
 use maud::{Markup, html};
-use protocol::mqtt::{SessionKey, SessionSummary};
+use protocol::mqtt::{NEVER_EXPIRES_S, SessionKey, SessionSummary};
 use serde_json::{Value, json};
 
 use super::messages::excerpt;
@@ -203,6 +203,7 @@ fn expiry(session: &SessionSummary) -> Markup {
     html! { @match (mqtt::session_expires_ms(session), session.expiry_s) {
         (Some(ms), _) => (time(ms)),
         (None, 0) => (t!("With its connection", "随连接结束")),
+        (None, NEVER_EXPIRES_S) => (t!("Never", "永不过期")),
         (None, seconds) => (t!("{after} after it disconnects", "断开连接 {after}后", after = duration(seconds.into()))),
     } }
 }

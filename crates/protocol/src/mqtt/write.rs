@@ -11,6 +11,8 @@ pub const MAX_SESSION_BYTES: usize = 3 << 20;
 pub const MAX_IN_FLIGHT: usize = 1024;
 /// Maximum number of shared subscriptions, each of which is a consumer group.
 pub const MAX_SHARES: usize = 10_000;
+/// The expiry interval of a session that does not expire. Masters need no special case, because it is 136 years.
+pub const NEVER_EXPIRES_S: u32 = u32::MAX;
 
 crate::binary_types! {
     /// Identifies a write. A gateway repeats a write unchanged until it has a response, and only then sends the next.

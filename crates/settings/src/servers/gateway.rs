@@ -32,8 +32,9 @@ table! {
     mqttHomeGroup: Text = "", Restart;
     /// Maximum number of MQTT sessions in the cluster, connected or not.
     mqttMaxSessions: Number(1..=100_000_000) = 1_000_000, Restart;
-    /// The longest time that a session outlasts its connection. The persistent sessions of MQTT 3.1.1 last this long.
-    mqttMaxSessionExpiryMillis: Millis(0..=315_360_000_000) = 604_800_000, Restart;
+    /// The longest time that a session outlasts its connection. The default is MQTT's value for "never", so clients decide. A
+    /// change applies to a session from its next connection on.
+    mqttMaxSessionExpiryMillis: Millis(0..=4_294_967_295_000) = 4_294_967_295_000, Restart;
     /// Maximum size of all sessions in the cluster, with their subscriptions and wills. The home group's master keeps them in memory.
     mqttMaxSessionBytes: Bytes(1 << 10..=1 << 40) = 256 << 20, Restart;
     /// Maximum size of all retained messages in the cluster.
