@@ -5,9 +5,11 @@
 mod holder;
 mod not_durable;
 mod rejection;
+mod shell;
 mod warning;
 
 pub use holder::Holder;
 pub use not_durable::NotDurable;
 pub use rejection::Rejection;
+pub use shell::shell_word;
 pub use warning::{ClockProblem, LogDamage, NamedGroups, TableLimit, UnreadableRange, Warning};

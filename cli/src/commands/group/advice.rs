@@ -2,6 +2,7 @@
 
 use admin::groups::diagnosis::{Cause, Obstacle};
 use protocol::bodies::group_lag::Stall;
+use protocol::reasons::shell_word;
 
 /// Returns the steps to take, one per line.
 pub fn steps(cause: &Cause, group: &str) -> Vec<String> {
@@ -56,25 +57,4 @@ fn unblock(at: &Stall, obstacle: Obstacle, group: &str) -> Vec<String> {
         format!("to see it:  gantry message show {place}"),
         format!("to skip it: gantry group skip {group} {place}"),
     ]
-}
-
-/// Quotes a name for a command that users will paste. Topic and group names may contain `|`.
-pub fn shell_word(name: &str) -> String {
-    if name.chars().all(|c| c.is_ascii_alphanumeric() || "_-%+.".contains(c)) {
-        return name.to_owned();
-    }
-    format!("'{}'", name.replace('\'', r"'\''"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn names_stay_one_word_in_a_shell() {
-        assert_eq!(
-            ["%RETRY%g-1", "a|reboot", "it's"].map(shell_word),
-            ["%RETRY%g-1", "'a|reboot'", r"'it'\''s'"]
-        );
-    }
 }

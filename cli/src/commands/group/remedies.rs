@@ -6,9 +6,9 @@ use admin::groups::remedies::RemedyError;
 use anyhow::anyhow;
 use protocol::bodies::message_queue::MessageQueue;
 use protocol::properties::names;
+use protocol::reasons::shell_word;
 use serde_json::json;
 
-use super::advice::shell_word;
 use super::offsets::Safety;
 use super::require_group;
 use crate::confirm::Confirm;
