@@ -4,9 +4,11 @@
 //! - No I/O: `change`: what the journal records; `state`: the result of all changes; `decide`: from requests to changes
 //! - `renamed`: sessions in a copy of the cluster; `places`: where the rows are in the journal
 //! - `journal`: appends and replay; `maintenance`: leases, expiry and compaction
-//! - `truncations`: where the log has lost its end; [`remote_sessions`]: what sessions of another group need of it
+//! - `truncations`: where the log has lost its end; `backlog`: what sessions need of it
+//! - [`remote_sessions`]: the same for the sessions of another broker group
 //! - [`requests`] dispatches to `write`, `read`, `lease`, `queries`
 
+mod backlog;
 mod change;
 mod decide;
 pub mod journal;
@@ -32,6 +34,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use protocol::binary::Binary;
+use protocol::reasons::Holder;
 use store::RoleGeneration;
 
 use self::state::State;
@@ -60,15 +63,15 @@ pub struct Mqtt {
 }
 
 /// What persistent sessions have yet to read of this broker group's log.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum Unread {
     /// The home group has not responded.
     #[default]
     Unknown,
     /// The cluster has no other broker group.
     Nothing,
-    /// The records from this physical offset on.
-    From(u64),
+    /// The records from this physical offset on, and who needs the first of them.
+    From(u64, Holder),
 }
 
 /// The state as the journal has it, for one role generation.
@@ -97,36 +100,34 @@ impl Deref for MqttContext {
 impl Mqtt {
     /// Returns what the sessions that another broker group stores have yet to read in this one.
     pub fn remote_unread(&self) -> Unread {
-        *self.remote_unread.lock()
+        self.remote_unread.lock().clone()
     }
 
-    /// Returns the first physical offset that a session in this broker group's journal will read here. May block on disk
-    /// I/O.
+    /// Returns the first physical offset that a session in this broker group's journal will read here, and that session.
+    /// May block on disk I/O.
     ///
     /// # Errors
-    /// The journal cannot be read.
-    pub fn first_unread(&self, catalog: &Catalog) -> Result<Option<u64>, ResponseError> {
+    /// The journal or an index cannot be read.
+    pub fn first_unread(&self, catalog: &Catalog) -> Result<Option<(u64, Holder)>, ResponseError> {
         if !journal::exists(&catalog.store) {
             return Ok(None);
         }
         // During a handover, the former master still writes the archive but has no state.
         if !catalog.role.is_master() {
-            return Ok(Some(0));
+            return Ok(Some((0, Holder::Unknown)));
         }
 
         let name = &catalog.config.name;
-        self.with_state(catalog, |_, state| {
-            let recorded = state.sessions().filter_map(|session| queries::first_unread(session, name)).min();
+        let truncations = self.truncations.get();
+        let cursors =
+            self.with_state(catalog, |_, state| backlog::of_home_group(state, name, &truncations))?;
 
-            // A shared subscription is a consumer group, whose offsets say what it has read.
-            let states = state.sessions().map(|session| &session.state);
-            let subscribed = states.filter(|state| state.subscriptions.iter().any(|it| it.share.is_none()));
-            let positions = subscribed.map(|state| &state.positions);
-            let since_ms = positions.filter(|it| it.offset(name).is_none()).map(|it| it.since_ms).min();
-            let by_time = since_ms.map(|ms| catalog.store.segment_at_time(ms));
-
-            recorded.into_iter().chain(by_time).min()
-        })
+        let mut first = None;
+        for cursor in &cursors {
+            let physical = backlog::first_record(&catalog.store, &cursor.topic, cursor.from)?;
+            first = physical.map(|physical| (physical, &*cursor.session)).into_iter().chain(first).min();
+        }
+        Ok(first.map(|(physical, session)| (physical, Holder::MqttSession(session.into()))))
     }
 
     /// Calls `f` with the state, after replaying the journal if this is the first use in the role generation.

@@ -148,7 +148,7 @@ fn remote_sessions(subsystems: &Subsystems, memory: &mut Memory, end: u64) -> Op
     let (physical, holder) = match subsystems.mqtt.remote_unread() {
         mqtt::Unread::Unknown if !is_alone => (memory.remote_end, Holder::Unknown),
         mqtt::Unread::Unknown | mqtt::Unread::Nothing => (end, Holder::Unknown),
-        mqtt::Unread::From(physical) => (physical, Holder::MqttSession),
+        mqtt::Unread::From(physical, holder) => (physical, holder),
     };
 
     memory.remote_end = physical;

@@ -72,7 +72,7 @@ pub fn survey(subsystems: &Subsystems, now_ms: i64) -> io::Result<Survey> {
     }
 
     let local = subsystems.mqtt.first_unread(subsystems).map_err(|e| io::Error::other(e.remark))?;
-    pass.survey.awaited.extend(local.map(|physical| Unread { physical, holder: Holder::MqttSession }));
+    pass.survey.awaited.extend(local.map(|(physical, holder)| Unread { physical, holder }));
     Ok(pass.survey)
 }
 

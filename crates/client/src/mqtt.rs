@@ -2,8 +2,8 @@
 
 use protocol::binary::Binary;
 use protocol::codes::{RequestCode, ResponseCode};
-use protocol::mqtt::{Read, ReadFrom, Status, Truncations};
-use protocol::requests::NoFields;
+use protocol::mqtt::{Read, ReadFrom, SESSIONS_OF_FIELD, SessionKey, Status, Truncations};
+use protocol::requests::{Fields, NoFields};
 use remoting::{Client, Response};
 
 use crate::broker::TIMEOUT;
@@ -33,6 +33,18 @@ pub async fn backlog(
     let call = Call { client, code: RequestCode::MQTT_BACKLOG, timeout: TIMEOUT };
     let response = call.send(truncations, &broker_name.to_owned().to_bytes()).await?;
     Ok(none_on(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, decode(&call, response))?.unwrap_or_default())
+}
+
+/// Returns the slowest sessions of one entry of a [`backlog`], with their places.
+pub async fn slowest_sessions(
+    client: &Client,
+    broker_name: &str,
+    truncations: &Truncations,
+    entry: &str,
+) -> Result<Vec<(ReadFrom, SessionKey)>, RequestError> {
+    let call = Call { client, code: RequestCode::MQTT_BACKLOG, timeout: TIMEOUT };
+    let fields = [(Truncations::FIELD, &*truncations.to_string()), (SESSIONS_OF_FIELD, entry)];
+    decode(&call, call.send(&Fields(&fields), &broker_name.to_owned().to_bytes()).await?)
 }
 
 /// Returns where a master's log may have lost its end. Brokers without MQTT report nothing.

@@ -650,7 +650,8 @@ pub const MANUAL: &[Reason] = &[
          the disk fills, and the broker then rejects sends. With an archive, the archive grows instead. Nothing is lost.",
         "The message names the reader and the commands. Start a consumer group's consumers. If it does not need these \
          messages, run `gantry group skip GROUP`. If it is unused, run `gantry group delete GROUP`. If a topic needs no \
-         consumer group, run `gantry topic create TOPIC --retention DURATION`. `gantry disks` shows how much time is left.",
+         consumer group, run `gantry topic create TOPIC --retention DURATION`. Connect an MQTT client, or run \
+         `gantry mqtt session delete CLIENT_ID`. `gantry disks` shows how much time is left.",
     ),
     entry(
         "LogIncomplete",

@@ -8,7 +8,7 @@ mod rejection;
 mod shell;
 mod warning;
 
-pub use holder::Holder;
+pub use holder::{Holder, NamedSession};
 pub use not_durable::NotDurable;
 pub use rejection::Rejection;
 pub use shell::shell_word;

@@ -7,6 +7,7 @@ use mqtt_proto::v5::Packet;
 use testkit::retention::DELETE_OLDEST;
 use testkit::wait::until;
 use tests::cluster::Cluster;
+use tests::connection::Connection;
 use tests::gateway::Gateway;
 use tests::group::{Group, Setup};
 use tests::ledger;
@@ -85,6 +86,39 @@ fn sessions_and_retained_messages_outlive_retention_and_old_segments_are_deleted
     assert!(device.receive().payload == payload);
     // One for the position, and one for the delivery in flight.
     assert_eq!(gateway.metric("gantry_gateway_refusals_total", "reason=\"deleted\""), Some(2.0));
+}
+
+#[test]
+fn a_full_disk_of_another_broker_group_names_the_session_with_unread_messages() {
+    const MIB: usize = 1 << 20;
+    let segment = SEGMENT_BYTES.to_string();
+    let config = &[
+        ("mappedFileSizeCommitLog", &*segment),
+        ("maxMessageSize", "64KiB"),
+        ("cleanFileForciblyEnable", "false"),
+    ];
+    let cluster =
+        Cluster::start("mqtt", &Options { groups: 2, config, small_disk: Some(100), ..Options::default() });
+    until("the second master", || cluster.routed_master(1));
+    let fixture = Fixture::with_cluster(cluster, &[]);
+    fixture.create("quiet", 1);
+    for (client_id, filter) in [("idle", "quiet"), ("lost device", "t")] {
+        let mut device = Client::resume(fixture.gateway.mqtt, persistent(client_id)).0;
+        assert_eq!(device.subscribe(filter, 1), 1);
+        device.disconnect();
+    }
+
+    let mut producer = Connection::connect(&fixture.cluster.broker(1)).unwrap();
+    let mut send = |size| ledger::send(&mut producer, "t", 0, 0, size).unwrap();
+    (0..10).for_each(|_| assert_eq!(send(60_000).code.0, 0));
+
+    let path = fixture.cluster.data().join("filler");
+    let mut filler = File::create(&path).unwrap();
+    let free = rustix::fs::statvfs(&path).map(|disk| disk.f_bavail * disk.f_frsize).unwrap() as usize;
+    filler.write_all(&vec![7; free - 8 * MIB]).unwrap();
+    until("the error to name the session", || {
+        send(100).remark.contains("(gantry mqtt session delete 'lost device')").then_some(())
+    });
 }
 
 #[test]

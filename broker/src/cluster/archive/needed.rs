@@ -41,11 +41,11 @@ fn first_needed(context: &ArchiveContext) -> io::Result<u64> {
 
     // MQTT sessions read only from disk.
     let unread = context.mqtt.first_unread(context).map_err(|e| io::Error::other(e.remark))?;
-    first = first.min(unread.unwrap_or(u64::MAX));
+    first = first.min(unread.map_or(u64::MAX, |(physical, _)| physical));
     first = first.min(match context.mqtt.remote_unread() {
         Unread::Unknown => state.timeline.snapshots.last().map_or(0, |last| last.needed),
         Unread::Nothing => u64::MAX,
-        Unread::From(physical) => physical,
+        Unread::From(physical, _) => physical,
     });
 
     // An administrator may resume a discarded half message, which is read only from disk.

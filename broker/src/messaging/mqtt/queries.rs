@@ -1,15 +1,12 @@
 //! The requests that only read the MQTT state: retained messages, records by location, sessions and totals.
 
-use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::io;
 use std::ops::Bound;
 
 use protocol::binary::Binary;
-use protocol::mqtt::names::{literal_prefix, matches, split_share, topic_of};
+use protocol::mqtt::names::{literal_prefix, matches};
 use protocol::mqtt::{
-    Backlog, ListRetained, ListSessions, Location, ReadFrom, RetainedPage, SessionKey, SessionPage,
-    SessionSummary, Status, Truncations,
+    ListRetained, ListSessions, Location, RetainedPage, SessionKey, SessionPage, SessionSummary, Status,
 };
 use store::{Entry, ReadError};
 
@@ -163,45 +160,4 @@ pub fn status(state: &State) -> Status {
         shares: state.shares.len() as u64,
         topics: state.topics.iter().cloned().collect(),
     }
-}
-
-/// Returns what sessions have yet to read in a broker group. A shared subscription has consumer offsets instead of a
-/// position, and is listed as `TOPIC@GROUP`. Filters with a root wildcard read only the home group.
-pub fn backlog(state: &State, broker: &str, truncations: &Truncations) -> Backlog {
-    let mut offsets = BTreeMap::new();
-    let mut times = BTreeMap::<Cow<str>, i64>::new();
-    for session in state.sessions() {
-        times.extend(session.state.subscriptions.iter().filter_map(|subscription| {
-            let share = subscription.share.as_ref()?;
-            let topic = topic_of(split_share(&subscription.filter)?.1)?;
-            Some((format!("{topic}@{}", share.group).into(), share.since_ms))
-        }));
-
-        let unshared = session.state.subscriptions.iter().filter(|subscription| subscription.share.is_none());
-        let rewritten_from = session.state.positions.rewritten_from(broker, truncations).unwrap_or(u64::MAX);
-        let offset = first_unread(session, broker).map(|offset| offset.min(rewritten_from));
-        let since_ms = session.state.positions.since_ms;
-        for topic in unshared.filter_map(|subscription| topic_of(&subscription.filter)) {
-            match offset {
-                Some(offset) => {
-                    _ = offsets.entry(topic).and_modify(|min| *min = offset.min(*min)).or_insert(offset)
-                }
-                None => {
-                    _ = times.entry(topic).and_modify(|min| *min = since_ms.min(*min)).or_insert(since_ms)
-                }
-            }
-        }
-    }
-
-    let offsets =
-        offsets.into_iter().map(|(topic, offset)| (topic.into_owned(), ReadFrom::Offset { offset }));
-    offsets.chain(times.into_iter().map(|(topic, ms)| (topic.into_owned(), ReadFrom::Time { ms }))).collect()
-}
-
-/// Returns the first offset in a broker group that a session with subscriptions still needs, if it is known.
-pub fn first_unread(Session { state, .. }: &Session, broker: &str) -> Option<u64> {
-    let position = state.positions.offset(broker).filter(|_| !state.subscriptions.is_empty());
-    let in_flight =
-        state.in_flight.iter().filter(|delivery| delivery.broker == broker && !delivery.is_received);
-    in_flight.map(|delivery| delivery.location.offset).chain(position).min()
 }

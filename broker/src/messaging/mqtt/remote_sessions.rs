@@ -2,16 +2,19 @@
 //! log that starts from the archive must begin before that, and retention must keep the rest.
 
 use std::collections::BTreeMap;
+use std::mem::discriminant;
 use std::time::{Duration, Instant};
 
 use client::mqtt;
 use futures::future::join_all;
 use protocol::mqtt::{Backlog, ReadFrom};
 use protocol::names::{MQTT_HOME_PREFIX, MQTT_JOURNAL_TOPIC};
+use protocol::reasons::Holder;
 use tokio::time::sleep;
 
-use super::{MqttContext, Unread, read};
+use super::{MqttContext, Unread, backlog};
 use crate::base::clock::blocking;
+use crate::base::error::ResponseError;
 use crate::base::offsets::key;
 use crate::catalog::state::Catalog;
 use crate::log::peers::{MASTERS_PER_ROUND, Peers};
@@ -23,6 +26,13 @@ const INTERVAL: Duration = Duration::from_secs(10);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// For how long a home group that the name servers no longer list counts as down, and not as removed.
 const MAX_ABSENCE: Duration = Duration::from_secs(24 * 3600);
+
+/// The first record that a session needs, and the entry of the backlog that leads to it.
+struct First {
+    physical: u64,
+    entry: String,
+    from: ReadFrom,
+}
 
 /// The broker group that last reported sessions.
 struct Home {
@@ -74,10 +84,11 @@ pub async fn run(context: &MqttContext, peers: &Peers) {
             Home::save(context, home.as_ref());
         }
 
+        let has_result = unread.is_some();
         *context.mqtt.remote_unread.lock() = unread.unwrap_or(Unread::Unknown);
         // While the disk needs space, each result lets it delete more.
         let is_urgent = awaits_readers && store.needs_space();
-        sleep(periods * if unread.is_some() && !is_urgent { INTERVAL } else { RETRY_DELAY }).await;
+        sleep(periods * if has_result && !is_urgent { INTERVAL } else { RETRY_DELAY }).await;
     }
 }
 
@@ -100,16 +111,22 @@ async fn round(
     }
 
     let backlogs = join_all(groups.values().map(|master| ask(context, peers, master.as_deref()))).await;
-    let mut all = Backlog::new();
-    for (name, backlog) in groups.into_keys().zip(backlogs) {
+    let mut firsts = Vec::new();
+    for ((name, master), backlog) in groups.into_iter().zip(backlogs) {
         let backlog = backlog?;
         if !backlog.is_empty() {
             *home = Some(Home { name, seen_at: Instant::now() });
+            firsts.extend(blocking(|| first_unread(context, backlog)).ok()?.zip(master));
         }
-        all.extend(backlog);
     }
 
-    blocking(|| first_unread(context, all, end)).map(Unread::From)
+    let Some((first, master)) = firsts.into_iter().min_by_key(|(first, _)| first.physical) else {
+        return Some(Unread::From(end, Holder::Unknown));
+    };
+    // The name takes another look at all sessions, and the last segment stays anyway.
+    let holds_segment = first.physical < context.store.segment_start(end);
+    let holder = if holds_segment { ask_for_holder(context, peers, &master, &first).await } else { None };
+    Some(Unread::From(first.physical.min(end), holder.unwrap_or(Holder::Unknown)))
 }
 
 async fn ask(context: &MqttContext, peers: &Peers, master: Option<&str>) -> Option<Backlog> {
@@ -117,21 +134,24 @@ async fn ask(context: &MqttContext, peers: &Peers, master: Option<&str>) -> Opti
     mqtt::backlog(&client, &context.config.name, &context.mqtt.truncations.get()).await.ok()
 }
 
-/// Returns the first physical offset that a session needs, up to `end`, or `None` if an index cannot be read. Blocks on
-/// disk I/O.
-fn first_unread(context: &MqttContext, backlog: Backlog, end: u64) -> Option<u64> {
-    let mut first = end;
-    for (topic, from) in backlog.into_iter().filter(|(topic, _)| context.topics.get(topic).is_some()) {
-        let physical = match from {
-            ReadFrom::Offset { offset } => Some(offset),
-            ReadFrom::Time { ms } => {
-                read::offset_at(&context.store, &context.store.queues_of(&topic), ms).ok()?
-            }
-            ReadFrom::End => None,
-        };
-        first = first.min(physical.unwrap_or(end));
+async fn ask_for_holder(context: &MqttContext, peers: &Peers, master: &str, first: &First) -> Option<Holder> {
+    let client = peers.connect(master).await?;
+    let truncations = context.mqtt.truncations.get();
+    let sessions =
+        mqtt::slowest_sessions(&client, &context.config.name, &truncations, &first.entry).await.ok()?;
+
+    let (_, session) = sessions.iter().find(|(from, _)| discriminant(from) == discriminant(&first.from))?;
+    Some(Holder::MqttSession(session.into()))
+}
+
+/// Blocks on disk I/O.
+fn first_unread(context: &MqttContext, backlog: Backlog) -> Result<Option<First>, ResponseError> {
+    let mut firsts = Vec::new();
+    for (entry, from) in backlog {
+        let physical = backlog::first_record(&context.store, &entry, from)?;
+        firsts.extend(physical.map(|physical| First { physical, entry, from }));
     }
-    Some(first)
+    Ok(firsts.into_iter().min_by_key(|first| first.physical))
 }
 
 #[cfg(test)]

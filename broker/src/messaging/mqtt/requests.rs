@@ -5,9 +5,10 @@ use std::sync::Arc;
 use protocol::binary::Binary;
 use protocol::codes::RequestCode;
 use protocol::frame::FrameView;
-use protocol::mqtt::Truncations;
+use protocol::mqtt::{SESSIONS_OF_FIELD, Truncations};
 
-use super::{MqttContext, lease, queries, read, write};
+use super::state::State;
+use super::{MqttContext, backlog, lease, queries, read, write};
 use crate::base::clock::blocking;
 use crate::base::error::ResponseError;
 use crate::messaging::response::HandlerResult;
@@ -48,7 +49,15 @@ pub fn dispatch(
                 .ok_or_else(|| {
                     ResponseError::invalid("the field truncations is not a list of TIME:OFFSET")
                 })?;
-            blocking(|| mqtt.query(context, |state| queries::backlog(state, &name, &truncations)))
+
+            let cursors = |state: &State| backlog::of_named_topics(state, &name, &truncations);
+            blocking(|| match frame.header.ext.get(SESSIONS_OF_FIELD) {
+                None => mqtt.query(context, |state| backlog::listed(cursors(state))),
+                Some(entry) => mqtt.query(context, |state| {
+                    let wanted = cursors(state).into_iter().filter(|cursor| *cursor.topic == *entry);
+                    Vec::from_iter(wanted.map(|cursor| (cursor.from, cursor.session)))
+                }),
+            })
         }
         RequestCode::MQTT_STATUS => mqtt.query(context, queries::status),
         other => Err(ResponseError::not_supported(other.name())),

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use protocol::message::{self, Decoded};
-use protocol::mqtt::names::property;
+use protocol::mqtt::names::{has_root_wildcard, property};
 use protocol::mqtt::{
-    Action, Connect, Entry, InFlight, Limits, Message, SessionKey, Subscription, Verdict, Will, WriteHeader,
+    Action, Connect, Entry, InFlight, Limits, Location, Message, Positions, SessionKey, Subscription,
+    Verdict, Will, WriteHeader,
 };
 use protocol::names::MQTT_JOURNAL_TOPIC;
 use protocol::properties::{self, names};
@@ -251,24 +252,105 @@ fn compaction_releases_the_old_log_once_its_copies_are_durable() {
     assert!(offsets.windows(2).all(|pair| pair[1] - pair[0] <= home.broker.config.max_record_bytes() as u64));
 }
 
+impl Home {
+    fn act(&mut self, connection: u64, action: Action) {
+        assert_eq!(self.write(0, vec![Entry { connection, action }]), [Verdict::Done]);
+    }
+
+    fn subscribe(&mut self, connection: u64, filter: &str) {
+        let subscription = Box::new(Subscription { filter: filter.into(), ..Subscription::default() });
+        self.act(connection, Action::Subscribe { subscription });
+    }
+
+    fn advance_to_end(&mut self, connection: u64) {
+        let mut positions = Positions::default();
+        positions.set(&self.broker.config.name, self.broker.store.written());
+        self.act(connection, Action::Advance { positions });
+    }
+
+    /// Publishes a message that `topic` stores, and returns its physical offset.
+    fn publish(&mut self, name: &str, topic: &str) -> u64 {
+        let message = self.message(name, false, "x");
+        self.act(1, Action::Publish { message, packet_id: None });
+
+        let queues = self.broker.store.queues_of(topic);
+        queues.iter().filter_map(|queue| queue.last_entry(true).unwrap()).map(|it| it.physical).max().unwrap()
+    }
+
+    fn first_awaited(&self) -> Option<unread::Unread> {
+        let survey = unread::survey(&self.broker, 0).unwrap();
+        survey.awaited.into_iter().min()
+    }
+
+    fn held_from(&self) -> Option<u64> {
+        self.first_awaited().map(|unread| unread.physical)
+    }
+}
+
 #[test]
 fn a_session_holds_the_log_before_it_has_recorded_a_position() {
     let mut home = Home::new(&[]);
-    let holder = |home: &Home| {
-        let survey = unread::survey(&home.broker, 0).unwrap();
-        survey.awaited.into_iter().chain(survey.unexpired).min().map(|it| (it.physical, it.holder))
-    };
     home.write(0, vec![connect(1, "a", "", "")]);
-    assert_eq!(holder(&home), None);
+    let physical = home.publish("t/a", "t");
+    assert_eq!(home.held_from(), None);
 
     // A shared subscription is a consumer group, and does not move the session's position.
-    for (filter, expected) in
-        [("$share/g/t/#", None), ("t/#", Some((0, protocol::reasons::Holder::MqttSession)))]
-    {
-        let subscription = Box::new(Subscription { filter: filter.into(), ..Subscription::default() });
-        home.write(0, vec![Entry { connection: 1, action: Action::Subscribe { subscription } }]);
-        assert_eq!(holder(&home), expected, "{filter}");
+    for (filter, expected) in [("$share/g/t/#", None), ("t/#", Some(physical))] {
+        home.subscribe(1, filter);
+        assert_eq!(home.held_from(), expected, "{filter}");
     }
+}
+
+#[test]
+fn a_session_holds_the_log_from_the_first_message_of_a_topic_that_it_may_receive() {
+    // The default topic has the names whose topic did not exist.
+    for (filter, name, topic) in [("u/#", "u/a", "u"), ("v/#", "v/a", "MQTT"), ("+/a", "u/a", "u")] {
+        let mut home = Home::new(&[]);
+        home.broker.put_topic(read_write_topic("u", 3)).unwrap();
+        home.write(0, vec![connect(1, "a", "", "")]);
+        home.publish(name, topic);
+        home.advance_to_end(1);
+        home.subscribe(1, filter);
+        assert_eq!(home.held_from(), None, "{filter}");
+
+        if !has_root_wildcard(filter) {
+            home.publish("t/a", "t");
+            assert_eq!(home.held_from(), None, "{filter}");
+        }
+
+        let physical = home.publish(name, topic);
+        home.publish(name, topic);
+        assert_eq!(home.held_from(), Some(physical), "{filter}");
+    }
+}
+
+#[test]
+fn a_session_without_a_subscription_holds_only_its_deliveries_in_flight() {
+    let mut home = Home::new(&[]);
+    home.write(0, vec![connect(1, "a", "", "")]);
+    home.advance_to_end(1);
+    home.subscribe(1, "$share/g/t/#");
+    let offset = home.publish("t/a", "t");
+    assert_eq!(home.held_from(), None);
+
+    let broker = home.broker.config.name.clone();
+    let delivery = InFlight { broker, location: Location { offset, size: 1 }, ..InFlight::default() };
+    home.act(1, Action::Sent { delivery });
+    assert_eq!(home.held_from(), Some(offset));
+}
+
+#[test]
+fn the_session_that_holds_the_log_is_named_with_the_command_that_deletes_it() {
+    let mut home = Home::new(&[]);
+    home.write(0, vec![connect(1, "fast", "", ""), connect(2, "slow one", "ann", "ann")]);
+    for connection in [2, 1] {
+        home.advance_to_end(connection);
+        home.subscribe(connection, "t/#");
+        home.publish("t/a", "t");
+    }
+
+    let text = home.first_awaited().unwrap().holder.to_string();
+    assert!(text.contains("gantry mqtt session delete --session-user=ann 'slow one'"), "{text}");
 }
 
 #[test]

@@ -284,7 +284,7 @@ mod tests {
             DiskUsage { early_deletion_percent: None, retention_ms: 1000 * HOUR_MS, ..filling() };
         let rejection = |usage| forecast(&usage).0.rejection;
         assert_eq!(rejection(DiskUsage { is_consumed: true, ..keeping_unread.clone() }), NotExpected);
-        let holder = protocol::reasons::Holder::MqttSession;
+        let holder = protocol::reasons::Holder::MqttSession(Default::default());
         let held =
             DiskUsage { holder: Some(holder.clone()), retention_ms: HOUR_MS, ..keeping_unread.clone() };
         assert_eq!(forecast(&held).1, [Note::LogHeld { holder }]);

@@ -24,9 +24,11 @@ impl Translate for Holder {
                 "无法将消费者组 {group} 的死信移出最早的文件：请重发（gantry dead-letters resend {group}）\
                  或删除（gantry dead-letters delete {group}）这些死信"
             ),
-            Holder::MqttSession => {
-                "有持久 MQTT 会话尚未接收最早的消息：请连接其客户端，或删除该会话".to_owned()
-            }
+            Holder::MqttSession(session) => format!(
+                "客户端 {session} 的 MQTT 会话尚未接收最早的消息：请连接该客户端，或删除该会话（{}）；\
+                 如需让以后的会话过期，请设置网关的 mqttMaxSessionExpiryMillis",
+                session.delete_command()
+            ),
             Holder::OwnOffsets { group, topic } => {
                 format!("消费者组 {group} 为广播模式或自行保存位点，{topic} 的消息会保留到过期")
             }

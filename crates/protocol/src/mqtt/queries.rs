@@ -165,5 +165,11 @@ pub type Fetch = Vec<Location>;
 pub type GetSession = SessionKey;
 /// The response to MQTT_BACKLOG (19069), whose body is a broker name as a `String`: for each topic that stored
 /// subscriptions name, the place in that broker group from which the slowest of their sessions will read. A shared
-/// subscription is listed as `TOPIC@GROUP`, with the time of its creation.
+/// subscription is listed as `TOPIC@GROUP`, with the time of its creation. The oldest delivery in flight is listed as
+/// [`IN_FLIGHT`].
 pub type Backlog = Vec<(String, ReadFrom)>;
+/// The entry of a [`Backlog`] for deliveries that may have to be repeated. No topic can have this name.
+pub const IN_FLIGHT: &str = "in flight";
+/// A header field of MQTT_BACKLOG that names an entry. The response then has the sessions at that entry's places, as a
+/// `Vec<(ReadFrom, SessionKey)>`. With the session of every entry, a [`Backlog`] could be too large.
+pub const SESSIONS_OF_FIELD: &str = "sessionsOf";
