@@ -3,9 +3,10 @@
 
 use std::collections::BTreeSet;
 
+use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::cluster::{ClusterSpec, ListenerTls};
+use crate::cluster::{ClusterSpec, ListenerTls, ListenerType};
 use crate::members::CLEAN_FORCIBLY;
 use crate::versions::is_before_1;
 
@@ -18,9 +19,6 @@ const PATHS: [&str; 6] = [
     "spec.listeners[].tls.mode",
     "spec.tls.internal",
 ];
-
-/// The listener types that only pods can reach.
-const INSIDE_KUBERNETES: [&str; 3] = ["NodeLocal", "PodIP", "PodService"];
 
 /// What the defaults of an existing cluster depend on, besides its manifest. The default value is a new cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -140,8 +138,8 @@ fn safe(spec: &Value, existing: &Existing) -> Vec<(Field, Value)> {
         (Field::InternalTls, json!("Required")),
     ];
     defaults.extend(listeners(spec).map(|(field, listener)| {
-        let is_inside = INSIDE_KUBERNETES.iter().any(|kind| listener["type"] == *kind);
-        (field, json!(if is_inside { "Permissive" } else { "Required" }))
+        let is_external = kind(listener).is_none_or(ListenerType::is_external);
+        (field, json!(if is_external { "Required" } else { "Permissive" }))
     }));
     defaults
 }
@@ -168,6 +166,10 @@ fn listeners(spec: &Value) -> impl Iterator<Item = (Field, &Value)> {
     let listeners = spec["listeners"].as_array().into_iter().flatten();
     listeners
         .filter_map(|listener| Some((Field::ListenerTls(listener["name"].as_str()?.to_owned()), listener)))
+}
+
+fn kind(listener: &Value) -> Option<ListenerType> {
+    ListenerType::deserialize(&listener["type"]).ok()
 }
 
 /// Removes the defaults of [`PATHS`] from the schema of a spec.

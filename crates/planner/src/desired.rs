@@ -149,8 +149,9 @@ impl<'a> Desired<'a> {
 
     /// Whether clients of the gateway must use TLS.
     pub(crate) fn gateway_requires_tls(&self) -> bool {
-        let own = self.port_modes().find(|(name, _)| *name == FrontendPort::GATEWAY).map(|(_, mode)| mode);
-        own.or(self.internal().map(|listener| listener.tls.mode)) == Some(TlsMode::Required)
+        let mut ports = self.spec().frontend_ports().into_iter();
+        let gateway = ports.find(|port| port.name == FrontendPort::GATEWAY);
+        gateway.is_some_and(|port| port.requires_tls(self.spec(), &self.effective.version))
     }
 
     /// Whether the cluster has a user that the operator generates.

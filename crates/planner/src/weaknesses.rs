@@ -2,8 +2,8 @@
 //! `gantry plan` and `gantry up` report them in the same words.
 
 use manifest::cluster::{
-    AclPolicy, ClientAuth, ClusterSpec, Enforcement, FlushMode, InternalTls, ListenerType, ReplicationMode,
-    StorageType, TlsMode, WhenFull,
+    AclPolicy, ClientAuth, ClusterSpec, Enforcement, FlushMode, InternalTls, ReplicationMode, StorageType,
+    TlsMode, WhenFull,
 };
 use manifest::patch::{self, Patch};
 use manifest::versions::is_before_1;
@@ -119,12 +119,10 @@ pub fn of_security(cluster: &Validated) -> Vec<Weakness> {
 
 fn of_listeners(spec: &ClusterSpec) -> impl Iterator<Item = Weakness> {
     spec.listeners.iter().enumerate().filter_map(|(index, listener)| {
-        let is_inside =
-            matches!(listener.kind, ListenerType::PodIP | ListenerType::PodService | ListenerType::NodeLocal);
-        let (safe, risk) = if is_inside {
-            (TlsMode::Permissive, "its clients cannot use TLS")
-        } else {
+        let (safe, risk) = if listener.kind.is_external() {
             (TlsMode::Required, "plain text leaves Kubernetes")
+        } else {
+            (TlsMode::Permissive, "its clients cannot use TLS")
         };
 
         let text = format!("tls.mode of listener {} is {:?}: {risk}", listener.name, listener.tls.mode);

@@ -65,6 +65,13 @@ pub enum ListenerType {
     NodeLocal,
 }
 
+impl ListenerType {
+    /// Returns whether clients outside Kubernetes can reach a listener of this type.
+    pub fn is_external(self) -> bool {
+        !matches!(self, ListenerType::PodIP | ListenerType::PodService | ListenerType::NodeLocal)
+    }
+}
+
 /// An advertised address, built from templates.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]

@@ -1,7 +1,7 @@
 //! Warns about ports that are reachable from outside Kubernetes without TLS or access control. From version 1.0, only a
 //! value that the manifest names causes that.
 
-use manifest::cluster::{ClusterSpec, FrontendPort, ListenerType, TlsMode};
+use manifest::cluster::{ClusterSpec, FrontendPort, TlsMode};
 
 use crate::names::INTERNAL;
 
@@ -20,8 +20,7 @@ pub(super) fn warnings(spec: &ClusterSpec, version: &str) -> Vec<String> {
     };
 
     for listener in &spec.listeners {
-        if !matches!(listener.kind, ListenerType::PodIP | ListenerType::PodService | ListenerType::NodeLocal)
-        {
+        if listener.kind.is_external() {
             let what = format!("listener {} ({:?})", listener.name, listener.kind);
             check(what, Some(listener.tls.mode), format!("spec.listeners[{}]", listener.name));
         }
