@@ -2,7 +2,7 @@
 
 use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::{ClusterSpec, FrontendPort, Listener, ListenerType, TlsMode};
-use manifest::versions::{is_later, is_version};
+use manifest::versions::{is_before_1, is_version};
 use manifest::{Effective, Existing, Validated, resolve};
 
 use crate::access::Record;
@@ -165,8 +165,7 @@ impl<'a> Desired<'a> {
         let secret = ObjectRef::new(Kind::Secret, user.secret(&self.names.cluster));
         let exists = self.observed.objects.get(&secret).is_some_and(|secret| !secret.foreign);
 
-        let is_supported =
-            user != APPLICATION || !is_later(GeneratedUser::APPLICATION_SINCE, &self.effective.version);
+        let is_supported = user != APPLICATION || !is_before_1(&self.effective.version);
         is_supported && (is_needed || exists)
     }
 

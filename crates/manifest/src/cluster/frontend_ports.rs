@@ -5,7 +5,7 @@ use settings::tls::{GATEWAY_PORT, PROXY_PORT, REMOTING_PORT};
 use super::ClusterSpec;
 use super::frontend::{ServiceTls, ServiceType};
 use super::listeners::TlsMode;
-use crate::versions::is_later;
+use crate::versions::is_before_1;
 
 /// A port of the proxy, or all ports of the gateway.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -26,8 +26,6 @@ impl FrontendPort {
     pub const GATEWAY: &str = GATEWAY_PORT;
     /// The name of the proxy's port for remoting clients.
     pub const REMOTING: &str = REMOTING_PORT;
-    /// The first version whose servers have a mode for each port.
-    pub const SINCE: &str = "1.0.0";
 
     /// Returns whether the port is reachable from outside Kubernetes.
     pub fn is_external(&self) -> bool {
@@ -37,7 +35,7 @@ impl FrontendPort {
     /// Returns the port's own mode in a cluster of this version. Without one, it accepts TLS, and requires it if the
     /// listener `internal` does.
     pub fn mode(&self, spec: &ClusterSpec, version: &str) -> Option<TlsMode> {
-        if spec.tls.is_none() || is_later(Self::SINCE, version) {
+        if spec.tls.is_none() || is_before_1(version) {
             return None;
         }
 

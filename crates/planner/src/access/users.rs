@@ -35,9 +35,6 @@ pub const APPLICATION: GeneratedUser =
     GeneratedUser { name: "gantry-app", suffix: "app", key: APPLICATION_USERS };
 
 impl GeneratedUser {
-    /// The first version whose servers have an application user.
-    pub(crate) const APPLICATION_SINCE: &str = "1.0.0";
-
     /// Returns the name of the user's Secret.
     pub fn secret(&self, cluster: &str) -> String {
         format!("{cluster}-{}", self.suffix)

@@ -3,10 +3,10 @@
 use manifest::cluster::{FrontendPort, StorageType};
 use manifest::features;
 use manifest::versions::{
-    ALLOWED_JUMPS, can_jump, is_later, request_problem, rollback_problem, runs_too_old,
+    ALLOWED_JUMPS, can_jump, is_before_1, request_problem, rollback_problem, runs_too_old,
 };
 
-use crate::access::users::{ADMINISTRATOR, APPLICATION, GeneratedUser};
+use crate::access::users::{ADMINISTRATOR, APPLICATION};
 use crate::decisions::volumes::{self, for_controller_storage};
 use crate::desired::Desired;
 use crate::labels::{ADOPT, CLUSTER_UID};
@@ -98,7 +98,7 @@ fn rollback_without_feature(desired: &Desired, members: &ObservedMembers) -> Opt
 fn rollback_without_application_user(desired: &Desired) -> Option<Waiting> {
     let to = &desired.effective.version;
     let has_user = desired.access.as_ref().is_some_and(|record| record.application_user.is_some());
-    let is_unsupported = is_later(GeneratedUser::APPLICATION_SINCE, to);
+    let is_unsupported = is_before_1(to);
 
     (has_user && is_unsupported && desired.spec().acl.is_enforced()).then(|| {
         let text = format!(
@@ -118,9 +118,7 @@ fn unsupported_port_modes(desired: &Desired) -> Vec<Waiting> {
         port.named_mode.is_some() && port.mode(desired.spec(), &desired.effective.version).is_none()
     };
     let problem = |port: FrontendPort| {
-        let since = FrontendPort::SINCE;
-        let text =
-            format!("{}.tls: needs spec.tls, and spec.version {since} or later; remove it", port.field);
+        let text = format!("{}.tls: needs spec.tls, and spec.version 1.0.0 or later; remove it", port.field);
         Waiting::blocked(WaitReason::UnsupportedVersionJump, text)
     };
 

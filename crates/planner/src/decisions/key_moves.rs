@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use manifest::cluster::status::{GroupState, KeyMove, MAX_LISTED_TOPICS, TopicsStatus};
 use manifest::cluster::{IdleGroups, ScaleInPolicy};
-use manifest::versions::is_later;
+use manifest::versions::is_before_1;
 
 use super::applied_config::configured_permission;
 use super::outcome::Outcome;
@@ -23,9 +23,6 @@ use crate::topology::READ_WRITE;
 /// The maximum number of topics that one step moves, and that its event names.
 /// It bounds how long a reconcile waits for consumers.
 const MAX_TOPICS_PER_STEP: usize = 16;
-
-/// The first version in which a topic gets a list because it is consumed in order.
-const AUTOMATIC_LISTS_SINCE: &str = "1.0.0";
 
 /// Plans the changes of queue lists, and reports what moves wait for. A paused cluster only finishes the moves that
 /// have closed queues.
@@ -189,7 +186,7 @@ pub(crate) fn input<'a>(desired: &Desired<'a>) -> Input<'a> {
         observed: &desired.observed.topics,
         discovery_time: times.read_only,
         ignore_idle_after: Some(times.ignore_idle_groups_after).filter(|time| drops_idle && !time.is_zero()),
-        heeds_orderly_consumers: !is_later(AUTOMATIC_LISTS_SINCE, &desired.effective.version),
+        heeds_orderly_consumers: !is_before_1(&desired.effective.version),
         now: desired.now.as_second(),
     }
 }
