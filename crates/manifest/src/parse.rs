@@ -12,7 +12,7 @@ use crate::problem::{Problem, Problems};
 use crate::safe_defaults::{self, Existing, Field};
 use crate::spaces;
 use crate::validate::schema;
-use crate::validate::{Validated, validate};
+use crate::validate::{Validated, validate_existing};
 
 /// The kind of the manifests understood here.
 pub const KIND: &str = "RocketMQCluster";
@@ -174,10 +174,10 @@ fn validate_document(mut document: Value, existing: &Existing) -> Result<Validat
     let mut problems = schema::check_and_repair(&mut document);
     let omitted = safe_defaults::fill(&mut document["spec"], existing);
 
+    let validate = |cluster| validate_existing(cluster, existing.version.as_deref());
     match serde_json::from_value::<RocketMQCluster>(document).map(validate) {
         Ok(Ok(mut validated)) if problems.0.is_empty() => {
             validated.omitted = omitted;
-            validated.existing_version.clone_from(&existing.version);
             return Ok(validated);
         }
         Ok(validated) => problems.add_unrelated(validated.err().unwrap_or_default()),

@@ -54,8 +54,7 @@ pub struct Validated {
     pub(crate) kubernetes_problems: Vec<Problem>,
     /// The fields that have the default of the cluster's version.
     pub(crate) omitted: BTreeSet<Field>,
-    /// The version that the cluster had when the manifest was read.
-    pub(crate) existing_version: Option<String>,
+    version: String,
 }
 
 /// A value that is written out equals the same value by default.
@@ -121,7 +120,7 @@ impl Validated {
 
     /// Returns the version whose defaults apply: the named one, or that of the existing cluster, or that of this build.
     pub fn version(&self) -> &str {
-        self.cluster.spec.version.as_deref().or(self.existing_version.as_deref()).unwrap_or(CURRENT)
+        &self.version
     }
 
     /// Returns the paths of the Kubernetes-only fields that are set, so that `gantry up` can report them as ignored.
@@ -132,14 +131,6 @@ impl Validated {
     /// Returns what is valid on one machine but not on Kubernetes. It is empty after [`Validated::outside_kubernetes`].
     pub fn problems_on_kubernetes(&self) -> &[Problem] {
         &self.kubernetes_problems
-    }
-
-    /// Returns what is invalid for servers of this version. Validation cannot know the version of a running cluster whose
-    /// manifest names none.
-    pub fn problems_with_version(&self, version: &str) -> Vec<Problem> {
-        let mut problems = Problems::default();
-        check_empty_dir_size(&self.cluster.spec.brokers, version, &mut problems);
-        problems.0
     }
 
     /// Returns warnings for settings that have no effect because of another setting.
@@ -160,6 +151,7 @@ impl Validated {
     /// Returns the manifest with the version of this build, which is the only one that `gantry up` can run.
     pub fn with_current_version(mut self) -> Validated {
         self.cluster.spec.version = Some(CURRENT.to_owned());
+        CURRENT.clone_into(&mut self.version);
         self
     }
 }
@@ -169,6 +161,15 @@ impl Validated {
 /// # Errors
 /// All problems, ordered by field.
 pub fn validate(cluster: RocketMQCluster) -> Result<Validated, Problems> {
+    validate_existing(cluster, None)
+}
+
+/// Validates the manifest of a cluster that has `existing_version` unless the manifest names one.
+pub(crate) fn validate_existing(
+    cluster: RocketMQCluster,
+    existing_version: Option<&str>,
+) -> Result<Validated, Problems> {
+    let version = cluster.spec.version.as_deref().or(existing_version).unwrap_or(CURRENT).to_owned();
     let spec = serde_json::to_value(&cluster.spec).unwrap_or_default();
     let mut problems = schema::check_spec(spec.clone());
     controller::check(&cluster.spec, &mut problems);
@@ -180,6 +181,7 @@ pub fn validate(cluster: RocketMQCluster) -> Result<Validated, Problems> {
     check_spec(&cluster.spec, &mut problems);
     check_external_name_servers(&cluster.spec, &mut problems);
     check_brokers(&cluster, &mut problems);
+    check_empty_dir_size(&cluster.spec.brokers, &version, &mut problems);
     match Times::read(&cluster.spec) {
         Some(times) if problems.0.is_empty() => {
             let kubernetes_problems = archive::check_on_kubernetes(&cluster.spec);
@@ -189,7 +191,7 @@ pub fn validate(cluster: RocketMQCluster) -> Result<Validated, Problems> {
                 kubernetes_only_paths: only_on_kubernetes(&spec),
                 kubernetes_problems,
                 omitted: BTreeSet::new(),
-                existing_version: None,
+                version,
             })
         }
         _ => Err(problems.sorted()),
@@ -305,7 +307,6 @@ fn check_brokers(cluster: &RocketMQCluster, problems: &mut Problems) {
     );
     check_catch_up(&brokers.replication, problems);
     check_storage(&brokers.storage, problems);
-    check_empty_dir_size(brokers, cluster.spec.version.as_deref().unwrap_or(CURRENT), problems);
 }
 
 fn check_group_indexes(brokers: &Brokers, problems: &mut Problems) {

@@ -31,8 +31,7 @@ pub(crate) fn check(desired: &Desired, members: &ObservedMembers) -> Vec<Waiting
     problems.extend(rollback_without_feature(desired, members));
     problems.extend(rollback_without_application_user(desired));
     problems.extend(unsupported_port_modes(desired));
-    let for_version = desired.validated.problems_with_version(&desired.effective.version);
-    let invalid = desired.validated.problems_on_kubernetes().iter().chain(&for_version);
+    let invalid = desired.validated.problems_on_kubernetes().iter();
     problems.extend(invalid.map(|problem| Waiting::blocked(problem.reason.into(), problem.to_string())));
     // The manifest may name broker groups that only the archive has so far.
     if !archived_groups::is_undecided(desired) {

@@ -45,12 +45,13 @@ fn a_cluster_that_names_no_version_needs_room_for_the_segments_of_the_one_it_run
         ("brokers.flush.mode", json!("Async")),
         ("version", json!(null)),
     ];
-    let observed = settled(&manifest(&[large]), &OperatorSettings::default(), now());
+    let old = manifest(&[("version", json!("0.3.0")), large]);
+    let observed = settled(&old, &OperatorSettings::default(), now());
 
-    let run = simulate(&manifest(&[&light[..], &[small]].concat()), &observed, now());
+    let edited = manifest(&[&light[..], &[small]].concat());
 
-    let refused = Report::of(&observed, &run, Vec::new(), Vec::new()).refused;
-    assert!(refused[0].contains("must be at least 4Gi"), "{refused:?}");
+    let refused = edited.for_existing(&planner::existing(&observed)).unwrap_err().to_string();
+    assert!(refused.contains("must be at least 4Gi"), "{refused}");
 }
 
 #[test]
