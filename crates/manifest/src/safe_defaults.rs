@@ -33,7 +33,10 @@ impl Existing {
     /// Reads what the status of a `RocketMQCluster` says. The operator also knows the child resources.
     pub fn from_status(status: &Value) -> Existing {
         let version = status["targetVersion"].as_str().or(status["version"].as_str());
-        Existing { version: version.map(str::to_owned), has_controllers: status["controllers"].is_object() }
+
+        // The status also lists the controllers of a paused or rejected manifest. Only those that ran have an identity.
+        let has_controllers = !status["controllers"]["identity"].is_null();
+        Existing { version: version.map(str::to_owned), has_controllers }
     }
 
     /// Describes a cluster that runs this spec.

@@ -4,6 +4,7 @@ use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::{ClusterSpec, FrontendPort, Listener, ListenerType, TlsMode};
 use manifest::versions::{is_before_1, is_version};
 use manifest::{Effective, Existing, Validated, resolve};
+use serde_json::json;
 
 use crate::access::Record;
 use crate::access::users::{ADMINISTRATOR, APPLICATION, GeneratedUser};
@@ -208,10 +209,8 @@ pub fn existing(observed: &Observed) -> Existing {
     let names = Names::without_domain(&observed.cluster.name, &observed.cluster.namespace);
     let controllers = observed.objects.get(&ObjectRef::new(Kind::StatefulSet, names.controllers()));
 
-    // The status also lists the controllers of a paused or rejected manifest. Only those that ran have an identity.
-    let recorded = observed.cluster.status.controllers.as_ref();
-    let has_identity = recorded.is_some_and(|status| status.identity.is_some());
-    let has_controllers = has_identity || controllers.is_some_and(|set| !set.foreign);
+    let recorded = Existing::from_status(&json!(observed.cluster.status));
+    let has_controllers = recorded.has_controllers || controllers.is_some_and(|set| !set.foreign);
 
     Existing { version: pinned_version(observed), has_controllers }
 }

@@ -110,9 +110,15 @@ fn a_named_value_is_obeyed_and_the_other_defaults_fit_it() {
 #[test]
 fn a_cluster_with_controllers_keeps_them() {
     let mut cluster = stored(json!({ "brokers": { "replicasPerGroup": 1 } }));
-    cluster["status"] = json!({ "version": "1.0.0", "controllers": {} });
 
-    assert!(values(&read(&cluster).unwrap()).starts_with("1 Controller"));
+    for (controllers, expected) in
+        [(json!({ "identity": "a1" }), "1 Controller"), (json!({ "replicas": 3 }), "1 Async")]
+    {
+        cluster["status"] = json!({ "version": "1.0.0", "controllers": controllers });
+
+        let found = values(&read(&cluster).unwrap());
+        assert!(found.starts_with(expected), "{controllers}: {found}");
+    }
 }
 
 /// Returns the error of an edit, without its patches.
