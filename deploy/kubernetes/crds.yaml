@@ -3539,7 +3539,7 @@ spec:
                       description: TLS settings of the listener.
                       properties:
                         mode:
-                          description: "Whether clients may or must use TLS. Default: `Permissive` with the types `PodService`, `PodIP` and `NodeLocal`, otherwise `Required`. Live."
+                          description: "Whether clients may or must use TLS. Default: `Permissive` with the types `PodService`, `PodIP` and `NodeLocal`, otherwise `Required`, as it is beside a `Required` listener of type `HostNetwork` or `PodIP`. Live."
                           enum:
                           - Disabled
                           - Permissive

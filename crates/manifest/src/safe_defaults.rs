@@ -140,11 +140,20 @@ fn safe(spec: &Value, existing: &Existing) -> Vec<(Field, Value)> {
         (Field::Tls, json!({})),
         (Field::InternalTls, json!("Required")),
     ];
+
+    let is_tls_only = listeners(spec).any(|(_, listener)| requires_tls_on_main_port(listener));
     defaults.extend(listeners(spec).map(|(field, listener)| {
-        let is_external = kind(listener).is_none_or(ListenerType::is_external);
-        (field, json!(if is_external { "Required" } else { "Permissive" }))
+        let is_required = is_tls_only || kind(listener).is_none_or(ListenerType::is_external);
+        (field, json!(if is_required { "Required" } else { "Permissive" }))
     }));
     defaults
+}
+
+/// Returns whether a listener leaves the brokers' main port closed to plain text. All listeners share that port.
+fn requires_tls_on_main_port(listener: &Value) -> bool {
+    kind(listener).filter(|kind| kind.is_direct()).is_some_and(|kind| {
+        listener["tls"]["mode"].as_str().map_or(kind.is_external(), |mode| mode == "Required")
+    })
 }
 
 /// Returns the defaults of 0.3, where null leaves a field unset. The operator runs such clusters until their owners

@@ -70,6 +70,11 @@ impl ListenerType {
     pub fn is_external(self) -> bool {
         !matches!(self, ListenerType::PodIP | ListenerType::PodService | ListenerType::NodeLocal)
     }
+
+    /// Returns whether clients connect to the brokers' main port, without a Service that could lead to another.
+    pub(crate) fn is_direct(self) -> bool {
+        matches!(self, ListenerType::PodIP | ListenerType::HostNetwork)
+    }
 }
 
 /// An advertised address, built from templates.
@@ -91,7 +96,7 @@ pub struct Advertised {
 #[serde(rename_all = "camelCase", default)]
 pub struct ListenerTls {
     /// Whether clients may or must use TLS. Default: `Permissive` with the types `PodService`, `PodIP` and `NodeLocal`,
-    /// otherwise `Required`. Live.
+    /// otherwise `Required`, as it is beside a `Required` listener of type `HostNetwork` or `PodIP`. Live.
     pub mode: TlsMode,
 }
 

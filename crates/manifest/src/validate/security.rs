@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use crate::cluster::{ClusterSpec, InternalNames, IssuerType, Listener, ListenerType, Tls, TlsMode};
+use crate::cluster::{ClusterSpec, InternalNames, IssuerType, Listener, Tls, TlsMode};
 use crate::problem::{Problem, Problems};
 use crate::units::parse_duration;
 use crate::validate::kubernetes::is_name;
@@ -105,7 +105,7 @@ fn check_mode(spec: &ClusterSpec, listener: &Listener) -> Option<String> {
     }
     let is_required = |listener: &Listener| listener.tls.mode == TlsMode::Required;
     let plain = &spec.listeners.iter().find(|other| is_required(listener) && !is_required(other))?.name;
-    if matches!(listener.kind, ListenerType::PodIP | ListenerType::HostNetwork) {
+    if listener.kind.is_direct() {
         return Some(format!(
             "type {:?} uses the port on which listener {plain} allows plain text; make that one Required too, or \
              give this one a type with a service, such as PodService",

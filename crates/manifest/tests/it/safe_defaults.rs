@@ -108,6 +108,29 @@ fn a_named_value_is_obeyed_and_the_other_defaults_fit_it() {
 }
 
 #[test]
+fn listeners_require_tls_beside_one_that_requires_it_on_the_main_port() {
+    let cases = [
+        ("HostNetwork", json!({}), json!({}), Some("[Required, Required]")),
+        ("HostNetwork", json!({ "mode": "Permissive" }), json!({}), Some("[Permissive, Permissive]")),
+        ("PodIP", json!({}), json!({}), Some("[Permissive, Permissive]")),
+        ("PodIP", json!({ "mode": "Required" }), json!({}), Some("[Required, Required]")),
+        // Plain text must not leave Kubernetes by omission.
+        ("HostNetwork", json!({}), json!({ "mode": "Permissive" }), None),
+    ];
+
+    for (kind, tls, internal_tls, expected) in cases {
+        let listeners = json!([
+            { "name": "internal", "type": "PodService", "port": 10911, "tls": internal_tls },
+            { "name": "direct", "type": kind, "port": 20911, "tls": tls },
+        ]);
+
+        let found = read(&stored(json!({ "listeners": listeners }))).map(|cluster| values(&cluster));
+        let modes = found.as_ref().ok().and_then(|text| text.split_once(") ")).map(|(_, modes)| modes);
+        assert_eq!(modes, expected, "{listeners}: {found:?}");
+    }
+}
+
+#[test]
 fn a_cluster_with_controllers_keeps_them() {
     let mut cluster = stored(json!({ "brokers": { "replicasPerGroup": 1 } }));
 
