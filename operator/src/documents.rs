@@ -62,6 +62,7 @@ struct ClusterSnapshot {
     uid: String,
     /// Whether the cluster is paused, being deleted, too old, or managed by another operator.
     is_skipped: bool,
+    is_before_1: bool,
     target: Target,
     allowed_namespaces: Value,
     /// The fields of the spec that limit other namespaces.
@@ -128,6 +129,7 @@ impl DocumentReconciler {
             namespace_limits,
             namespace: key.namespace.clone(),
             name: key.name.clone(),
+            is_before_1: snapshot.is_before_1,
             allowed: self.resolve_allowed_namespaces(key, &snapshot.allowed_namespaces, &input).await?,
             client_config: snapshot.client_config,
             common_metadata: snapshot.common_metadata,
@@ -176,7 +178,10 @@ impl DocumentReconciler {
         let Some(addresses) = observer.addresses(key)? else { return Ok(None) };
         let Some(entry) = observer.caches.clusters.get(key, &key.name) else { return Ok(None) };
 
-        let spec = entry.value.to_value()["spec"].take();
+        let mut cluster = entry.value.to_value();
+        let spec = cluster["spec"].take();
+        let version = manifest::Existing::from_status(&cluster["status"]).version;
+
         let config =
             observer.caches.children_of(Kind::ConfigMap).get(key, &addresses.names().client_config());
         let config =
@@ -194,6 +199,7 @@ impl DocumentReconciler {
                 || addresses.cluster.deleting
                 || is_too_old
                 || self.clusters.owner.ownership(&addresses.cluster.annotations) != Ownership::Ours,
+            is_before_1: version.as_deref().is_some_and(manifest::versions::is_before_1),
             target: Target::of(&addresses.groups(), spec["clusterName"].as_str().unwrap_or(&key.name)),
             allowed_namespaces: spec["allowedNamespaces"].clone(),
             limits: json!({ "acl": spec["acl"], "namespaceLimits": spec["namespaceLimits"] }),

@@ -27,6 +27,8 @@ pub struct PlanInput {
 pub struct Cluster {
     pub namespace: String,
     pub name: String,
+    /// Whether its version is 0.x.
+    pub is_before_1: bool,
     /// Namespaces that have documents or claims and that `spec.allowedNamespaces` selects.
     pub allowed: BTreeSet<String>,
     pub namespace_limits: NamespaceLimits,

@@ -229,6 +229,24 @@ fn a_topic_is_created_adopted_or_left_alone() {
 }
 
 #[test]
+fn a_topic_declines_its_list_before_any_client_uses_it_in_order() {
+    for (is_before_1, spec, expected) in [
+        (false, json!({ "ordered": false }), true),
+        (false, json!({}), false),
+        (true, json!({ "ordered": false }), false),
+    ] {
+        let mut fixture = Fixture::new();
+        fixture.input.cluster.is_before_1 = is_before_1;
+        fixture.add_topic("orders", topic(8, 8));
+        fixture.apply(Kind::Topic, "mq/orders", spec.clone());
+
+        assert_eq!(fixture.reconcile(), [InSync]);
+        let declines = [0, 1].map(|master| fixture.tables(master).topics["orders"].declines_list);
+        assert_eq!(declines, [expected; 2], "{is_before_1} {spec}");
+    }
+}
+
+#[test]
 fn drift_is_corrected_per_master_and_reported_until_next_edit() {
     let mut fixture = Fixture::new();
     fixture.apply(Kind::Group, "mq/billing", json!({}));

@@ -8,7 +8,7 @@ use manifest::documents::{MessageType, Permission, PlacementType, Queues, TopicS
 use manifest::units::{format_duration, parse_duration};
 use queue_list::declared::format_placement;
 
-use super::{Change, Comparison, Master, Reason, Topic, age, difference, missing};
+use super::{Change, Cluster, Comparison, Master, Reason, Topic, age, difference, missing};
 use crate::observed::GroupState;
 
 /// How long messages may still arrive in a queue after it was removed from the producers' routes. The longest delay
@@ -108,7 +108,7 @@ pub(super) fn compare(comparison: &mut Comparison<'_>, spec: &TopicSpec) {
         }));
         comparison.plan_update(
             master,
-            observed.map_or_else(missing, |observed| differences(observed, &desired)),
+            observed.map_or_else(missing, |observed| differences(observed, &desired, &input.cluster)),
             Change::Topic(desired),
         );
     }
@@ -139,7 +139,11 @@ fn request_list(comparison: &mut Comparison<'_>) {
     {
         if let Some(observed) = tables.topics.get(&comparison.entity.name) {
             let desired = Topic { ordered: true, declines_list: false, ..observed.clone() };
-            comparison.plan_update(master, differences(observed, &desired), Change::Topic(desired));
+            comparison.plan_update(
+                master,
+                differences(observed, &desired, &input.cluster),
+                Change::Topic(desired),
+            );
         }
     }
 
@@ -163,12 +167,18 @@ fn queues(topic: &Topic) -> i32 {
     topic.read_queues.max(topic.write_queues)
 }
 
-fn differences(observed: &Topic, desired: &Topic) -> Vec<String> {
+fn differences(observed: &Topic, desired: &Topic, cluster: &Cluster) -> Vec<String> {
     let kind = |topic: &Topic| topic.message_type.clone().unwrap_or_else(|| "unspecified".to_owned());
     let retention =
         |topic: &Topic| topic.retention_hours.map_or("unspecified".to_owned(), |hours| format!("{hours}h"));
     let placement =
         |topic: &Topic| topic.placement.as_ref().map_or("unspecified".to_owned(), format_placement);
+    // Before 1.0 only its settings give a topic a list, so there is nothing to decline.
+    let ordered = |topic: &Topic| {
+        let is_decided = topic.ordered || topic.declines_list || cluster.is_before_1;
+        if is_decided { topic.ordered.to_string() } else { "unspecified".to_owned() }
+    };
+
     let all = [
         difference("readQueues", observed.read_queues, desired.read_queues),
         difference("writeQueues", observed.write_queues, desired.write_queues),
@@ -176,7 +186,7 @@ fn differences(observed: &Topic, desired: &Topic) -> Vec<String> {
         difference("writable", observed.writable, desired.writable),
         difference("messageType", kind(observed), kind(desired)),
         difference("retention", retention(observed), retention(desired)),
-        difference("ordered", observed.ordered, desired.ordered),
+        difference("ordered", ordered(observed), ordered(desired)),
         difference("placement", placement(observed), placement(desired)),
         difference("spread", observed.spread, desired.spread),
     ];
