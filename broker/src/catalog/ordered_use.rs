@@ -8,6 +8,8 @@
 //! | pull or lite pull consumer | a subscription in its heartbeat |
 //! | producer | a message with a sharding key |
 //! | JMS producer | any message, because the gateway chooses its queue by a key |
+//!
+//! A producer with a queue selector shows nothing. So a master also reports the topics that no consumer has used yet.
 
 use access::JMS_REPLY_TOPIC;
 use protocol::bodies::heartbeat::{ConsumeType, ConsumerData};
@@ -63,6 +65,27 @@ pub fn mark(catalog: &Catalog, topic: &TopicConfig) {
     if lacks_mark(catalog, topic) {
         store_mark(catalog, &topic.topic_name);
     }
+}
+
+/// Returns the topics with messages that their first consumer may still mark. Never blocks on I/O.
+pub fn awaiting_consumers(catalog: &Catalog) -> impl Iterator<Item = String> {
+    let has_messages = |name: &str| {
+        catalog.store.queues_of(name).iter().map(|queue| queue.bounds()).any(|(min, max)| min < max)
+    };
+    let awaits = move |topic: &TopicConfig| {
+        lacks_mark(catalog, topic)
+            && !is_consumed(catalog, &topic.topic_name)
+            && has_messages(&topic.topic_name)
+    };
+
+    let stored = catalog.store.topics().into_iter().filter_map(|(name, _)| catalog.topics.get(&name));
+    stored.filter(move |topic| awaits(topic)).map(|topic| topic.topic_name.clone())
+}
+
+/// Returns whether a consumer group has offsets on a topic. A subscription is not enough, because an orderly consumer
+/// subscribes before it locks a queue.
+pub fn is_consumed(catalog: &Catalog, topic: &str) -> bool {
+    catalog.offsets.groups_of(topic).iter().any(|group| !names::is_system_group(group))
 }
 
 fn lacks_mark(catalog: &Catalog, topic: &TopicConfig) -> bool {

@@ -1,5 +1,6 @@
 //! Tests that a master marks the topics whose clients depend on the order of their messages.
 
+use protocol::bodies::queue_layout::OrderedTopics;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::names::TRACE_TOPIC;
 use serde_json::json;
@@ -80,4 +81,32 @@ async fn a_topic_that_is_used_in_order_stays_marked_unless_it_declines() {
     }
     assert_eq!(mark(TRACE_TOPIC), None);
     assert_eq!(["concurrent", "%RETRY%push", "declined"].map(mark), [None, None, Some("false".to_owned())]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_topic_with_messages_awaits_consumers_until_a_group_has_an_offset() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Unflushed::start(dir.path(), &[("flushDiskType", "ASYNC_FLUSH")]).await;
+    let mut wire = server.connect().await;
+
+    wire.create_topic("empty", "1", "6").await;
+    for topic in ["unread", "subscribed", "browsed", "read", "declined", TRACE_TOPIC] {
+        wire.create_topic(topic, "1", "6").await;
+        assert_eq!(wire.put(topic, "without a key", "").await.code, ResponseCode::SUCCESS);
+    }
+    let mut declined = (*server.broker.topics.get("declined").unwrap()).clone();
+    declined.attributes.insert("queue.ordered".into(), "false".into());
+    server.broker.put_topic(declined).unwrap();
+
+    // This may be an orderly consumer that has yet to lock a queue.
+    subscribe(&mut wire, "push", "CONSUME_PASSIVELY", "subscribed").await;
+    server.broker.offsets.set("TOOLS_CONSUMER", "browsed", 0, 1);
+    server.broker.offsets.set("G", "read", 0, 1);
+
+    let response = wire.call(RequestCode::GET_ORDERED_TOPICS, &[], br#"{"topics":["read"]}"#).await;
+    let found: OrderedTopics = serde_json::from_slice(&response.body).unwrap();
+
+    assert_eq!(Vec::from_iter(found.awaiting_consumers), ["browsed", "subscribed", "unread"]);
+    assert_eq!(Vec::from_iter(found.consumed), ["read"]);
+    assert_eq!(found.topics.len(), 4);
 }

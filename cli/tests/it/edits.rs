@@ -96,7 +96,7 @@ fn added_group_inherits_topics_and_is_removed_once_drained() {
     let place = ClusterDir::new(&manifest(1, 1, NO_WRITE_GRACE));
     let mut up = Up::start(place.command());
     up.event("cluster_ready");
-    assert_eq!(place.gantry(&["topic", "create", "orders", "--queues", "4"]).0, Some(0));
+    assert_eq!(place.gantry(&["topic", "create", "orders", "--queues", "4", "--ordered=false"]).0, Some(0));
     place.produce("a", 20);
     place.edit(&manifest(2, 1, NO_WRITE_GRACE));
     let events = up.events_until("as_wanted");
@@ -122,6 +122,24 @@ fn added_group_inherits_topics_and_is_removed_once_drained() {
     assert!(!is_running(joined));
     place.produce("d", 8);
     assert_eq!(place.read(8), bodies("d", 8).collect());
+    assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));
+}
+
+#[test]
+fn topic_that_awaits_its_first_consumer_keeps_its_queues_in_a_scale_out() {
+    let place = ClusterDir::new(&manifest(1, 1, ""));
+    let mut up = Up::start(place.command());
+    up.event("cluster_ready");
+    assert_eq!(place.gantry(&["topic", "create", "orders", "--queues", "4"]).0, Some(0));
+    place.produce("a", 4);
+
+    place.edit(&manifest(2, 1, ""));
+    up.event("as_wanted");
+
+    let send_to =
+        |group| place.gantry(&["produce", "orders", "--body", "b", "--queue", "0", "--broker", group]).0;
+    assert_eq!(send_to("dev-broker-0"), Some(0));
+    assert_ne!(send_to("dev-broker-1"), Some(0));
     assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));
 }
 

@@ -39,8 +39,10 @@ pub struct Input<'a> {
     pub discovery_time: Duration,
     /// How long a reader must be offline until a move no longer waits for it.
     pub ignore_idle_after: Option<Duration>,
-    /// Whether the orderly consumers that masters of version 0.3 report give a topic a list.
-    pub heeds_orderly_consumers: bool,
+    /// Whether a topic gets a list that its settings do not ask for, because of what masters report about its consumers.
+    pub infers_order: bool,
+    /// Whether a restart is due that takes a broker group out of the routes.
+    pub restart_changes_routes: bool,
     /// Unix seconds.
     pub now: i64,
 }

@@ -66,6 +66,7 @@ fn dead_letters_and_discarded_transactions_survive_a_scale_in() {
     let options = Options { groups: 2, config, ..Options::default() };
     let mut cluster = Cluster::from_manifest(&quick_manifest(&options));
     run(&cluster, &["topic", "create", TOPIC]);
+    run(&cluster, &["topic", "create", "Probe", "--ordered=false"]);
 
     let mut leaving = Wire::to(&cluster.broker(1));
     let failed = ["a", "b", "c"];

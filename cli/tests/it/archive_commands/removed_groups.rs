@@ -53,7 +53,7 @@ fn messages_of_a_removed_group_need_an_approval_and_stay_restorable() {
         let (status, out, _) = place.run("archive status -o json");
         status == Some(0) && !out.contains("\"restorableToMs\":null")
     });
-    place.ok("topic create plain --queues 1");
+    place.ok("topic create plain --queues 1 --ordered=false");
     place.ok("produce plain --body early");
     let before_scale_out = client::now_ms();
 

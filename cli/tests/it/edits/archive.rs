@@ -59,7 +59,10 @@ impl ClusterDir {
 
     fn create_topics(&self) {
         for topic in ["orders", "ticks"] {
-            assert_eq!(self.gantry(&["topic", "create", topic, "--queues", "2"]).0, Some(0));
+            assert_eq!(
+                self.gantry(&["topic", "create", topic, "--queues", "2", "--ordered=false"]).0,
+                Some(0)
+            );
         }
     }
 

@@ -36,6 +36,7 @@ pub(crate) async fn topics(connections: &Connections, groups: &Groups) -> Observ
         let relevant = master.topics.iter().filter(|(_, copy)| copy.needs_list || copy.placement.is_some());
         names.topics.extend(relevant.map(|(name, _)| name.clone()));
         names.topics.extend(master.consumed_orderly.iter().cloned());
+        names.topics.extend(master.awaiting_consumers.iter().cloned());
     }
 
     let masters = join_all(masters.into_iter().map(|master| complete(master, &names))).await;
@@ -103,6 +104,8 @@ async fn ordered_topics(client: &Client, also: &TopicNames) -> Result<MasterTopi
 
     Ok(MasterTopics {
         topics: response.topics.iter().map(convert).collect(),
+        awaiting_consumers: response.awaiting_consumers,
+        consumed: response.consumed,
         consumed_orderly: response.consumed_orderly,
     })
 }

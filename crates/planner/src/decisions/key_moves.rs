@@ -35,7 +35,7 @@ pub(crate) fn plan(desired: &Desired, outcome: &mut Outcome) -> Vec<Step> {
     let mut waits = Vec::new();
     let mut active = Vec::new();
     let mut blocked = Vec::new();
-    let input = input(desired);
+    let input = Input { restart_changes_routes: outcome.rollout.changes_routes, ..input(desired) };
     for (topic, decision) in input.decide() {
         if desired.is_paused() && !input.has_closed_queues(topic) {
             continue;
@@ -110,8 +110,8 @@ pub(super) fn hold_on_leaving(desired: &Desired, index: u32) -> Option<Hold> {
     input(desired).hold_on_leaving(index).filter(|_| !is_forced && !desired.follows(index))
 }
 
-pub(super) fn hold_on_restart(desired: &Desired) -> Option<Waiting> {
-    let input = input(desired);
+pub(super) fn hold_on_restart(desired: &Desired, restart_changes_routes: bool) -> Option<Waiting> {
+    let input = Input { restart_changes_routes, ..input(desired) };
     let message = format!("members restart when topic {} has its fixed queue list", input.hold_on_restart()?);
     Some(Waiting::pending(WaitReason::MovingKeys, message))
 }
@@ -186,7 +186,8 @@ pub(crate) fn input<'a>(desired: &Desired<'a>) -> Input<'a> {
         observed: &desired.observed.topics,
         discovery_time: times.read_only,
         ignore_idle_after: Some(times.ignore_idle_groups_after).filter(|time| drops_idle && !time.is_zero()),
-        heeds_orderly_consumers: !is_before_1(&desired.effective.version),
+        infers_order: !is_before_1(&desired.effective.version),
+        restart_changes_routes: false,
         now: desired.now.as_second(),
     }
 }

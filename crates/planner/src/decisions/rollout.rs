@@ -51,6 +51,17 @@ impl Group {
     pub(crate) fn is_read_only_and_ready(&self) -> bool {
         self.read_only && self.members.iter().all(|member| member.ready)
     }
+
+    /// Whether the group has restarts ahead, during some of which it may accept no messages.
+    pub(crate) fn will_pause_writes(&self) -> bool {
+        self.members.iter().any(|member| member.outdated.is_some()) && !self.has_spare_replica()
+    }
+
+    /// Whether any one member can restart while the others accept messages. An elected master switches over on its own
+    /// when it shuts down.
+    fn has_spare_replica(&self) -> bool {
+        self.min_in_sync.is_some_and(|min_in_sync| self.members.len() > min_in_sync)
+    }
 }
 
 /// The state of a member that is relevant to a rolling restart.
@@ -332,8 +343,7 @@ fn routes_refreshed_since(since: Timestamp, rules: &Rules) -> bool {
 /// required for acknowledgements, they time out. All other members are ready and in sync when a member restarts.
 fn pauses_writes(group: &Group, ordinal: u32, rules: &Rules) -> bool {
     match group.min_in_sync {
-        // An elected master switches over on its own when it shuts down.
-        Some(min_in_sync) => group.members.len() <= min_in_sync,
+        Some(_) => !group.has_spare_replica(),
         None => group.master == Some(ordinal) || group.members.len() <= rules.acks,
     }
 }

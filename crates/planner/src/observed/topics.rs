@@ -20,8 +20,12 @@ pub struct ObservedTopics {
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MasterTopics {
-    /// Its copies of the topics that are ordered, consumed in order or placed on any master.
+    /// Its copies of the topics that are ordered, consumed in order, awaiting consumers or placed on any master.
     pub topics: BTreeMap<String, TopicCopy>,
+    /// The topics that have messages but no consumer group on this master.
+    pub awaiting_consumers: BTreeSet<String>,
+    /// Those of `topics` that have a consumer group on this master.
+    pub consumed: BTreeSet<String>,
     /// The topics that have orderly consumers, if its version is 0.3. Later ones set [`TopicCopy::needs_list`].
     pub consumed_orderly: BTreeSet<String>,
 }

@@ -43,6 +43,11 @@ impl Input<'_> {
         all.filter(|(index, group)| group.state != GroupState::Joining && self.is_unknown(*index))
     }
 
+    /// Returns whether the queues of a topic without a list are about to change.
+    fn changes_routes(&self) -> bool {
+        self.restart_changes_routes || self.groups.values().any(|group| group.state != GroupState::Active)
+    }
+
     pub(super) fn topic<'a>(&'a self, name: &'a str) -> Topic<'a> {
         let host = |(index, group): (&u32, &'a BrokerGroup)| {
             let master = self.master(*index)?;
@@ -92,16 +97,27 @@ impl<'a> Topic<'a> {
         self.copies().filter_map(|copy| copy.spread.as_deref()).max()
     }
 
-    /// Returns whether the topic is ordered, and producers would get its list.
+    /// Returns whether the topic is or may be ordered, and producers would get its list.
     pub(super) fn needs_list(&self) -> bool {
-        let is_ordered = self.copies().any(|copy| copy.needs_list) || self.has_orderly_consumer();
-        is_ordered && self.reason_against_list().is_none()
+        let is_declared = self.copies().any(|copy| copy.needs_list);
+        let is_inferred = self.input.infers_order && (self.has_orderly_consumer() || self.is_at_risk());
+        (is_declared || is_inferred) && self.reason_against_list().is_none()
     }
 
     fn has_orderly_consumer(&self) -> bool {
-        let mut masters = self.hosts.iter().filter_map(|host| self.input.master(host.index));
-        self.input.heeds_orderly_consumers
-            && masters.any(|master| master.consumed_orderly.contains(self.name))
+        self.masters().any(|master| master.consumed_orderly.contains(self.name))
+    }
+
+    /// Returns whether keys could move before the first consumer shows that their order matters. A producer's queue
+    /// selector leaves no trace, and that consumer reads from the first message.
+    fn is_at_risk(&self) -> bool {
+        self.input.changes_routes()
+            && self.masters().any(|master| master.awaiting_consumers.contains(self.name))
+            && !self.masters().any(|master| master.consumed.contains(self.name))
+    }
+
+    fn masters(&self) -> impl Iterator<Item = &MasterTopics> {
+        self.hosts.iter().filter_map(|host| self.input.master(host.index))
     }
 
     pub(super) fn reason_against_list(&self) -> Option<&'static str> {

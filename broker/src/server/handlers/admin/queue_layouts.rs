@@ -1,6 +1,7 @@
 //! The requests with which the operator moves the keys of ordered topics: GET_ORDERED_TOPICS (19070), SET_QUEUE_LAYOUT
 //! (19071) and PAUSE_QUEUES (19072). See docs/internals/queue-lists.md.
 
+use std::collections::BTreeSet;
 use std::io;
 
 use protocol::bodies::queue_layout::{OrderedTopics, PauseQueues, SetQueueLayout, TopicNames};
@@ -13,20 +14,28 @@ use crate::base::clock::now_ms;
 use crate::base::error::ResponseError;
 use crate::catalog::limits;
 use crate::catalog::metadata::Change;
+use crate::catalog::ordered_use::{awaiting_consumers, is_consumed};
 use crate::catalog::paused_queues::{self, QueueEnds};
 use crate::catalog::tables::topics::with_queue_list;
 use crate::server::broker::Broker;
 
 /// Returns whether [`list`] may return anything. Never blocks on I/O.
 pub fn has_ordered_topics(broker: &Broker) -> bool {
-    broker.topics.any(is_ordered_or_placed)
+    broker.topics.any(is_ordered_or_placed) || awaiting_consumers(broker).next().is_some()
 }
 
 /// Returns the topics that a change of broker groups affects.
 pub fn list(broker: &Broker, also: &TopicNames) -> OrderedTopics {
+    let awaiting_consumers = BTreeSet::from_iter(awaiting_consumers(broker));
+    let is_named = |name: &String| also.topics.contains(name) || awaiting_consumers.contains(name);
+
     let all = broker.topics.snapshot().topics.into_iter();
-    let wanted = all.filter(|topic| is_ordered_or_placed(topic) || also.topics.contains(&topic.topic_name));
-    OrderedTopics { topics: wanted.map(|topic| (*topic).clone()).collect(), ..OrderedTopics::default() }
+    let wanted = all.filter(|topic| is_ordered_or_placed(topic) || is_named(&topic.topic_name));
+    let topics = Vec::from_iter(wanted.map(|topic| (*topic).clone()));
+
+    let names = topics.iter().map(|topic| &topic.topic_name);
+    let consumed = names.filter(|name| is_consumed(broker, name)).cloned().collect();
+    OrderedTopics { awaiting_consumers, consumed, topics, ..OrderedTopics::default() }
 }
 
 /// Pauses sends to some queues, and makes their consumers commit.

@@ -71,7 +71,8 @@ impl Operator {
             observed: &observed,
             discovery_time: Duration::from_secs(self.discovery_s),
             ignore_idle_after: None,
-            heeds_orderly_consumers: true,
+            infers_order: true,
+            restart_changes_routes: false,
             now: cluster.now,
         };
         advance_groups(cluster, &input)?;

@@ -1,8 +1,11 @@
 //! Scaling with an ordered topic under the whole planner: permissions, conditions, status and events.
 
-use planner::observed::{GroupState, NameServerLists, Observation};
+use manifest::versions::CURRENT;
+use planner::dry_run::settled;
+use planner::observed::{GroupState, NameServerLists, Observation, OperatorSettings};
 use planner::queue_lists::ChangeKind;
 use planner::step::Action;
+use serde_json::json;
 
 use super::brokers::{Cluster, TOPIC, name};
 use super::operator::Execution;
@@ -17,10 +20,12 @@ struct Scenario {
     accepts_changes: bool,
     /// Whether the masters report an orderly consumer of the topic, as those of version 0.3 do.
     reports_locks: bool,
+    /// The masters on which the topic has messages but no consumer group. On the others it has one.
+    awaits_consumers_on: &'static [u32],
 }
 
 fn manifest(brokers: &str) -> manifest::Validated {
-    manifest_of(manifest::versions::CURRENT, brokers)
+    manifest_of(CURRENT, brokers)
 }
 
 fn manifest_of(version: &str, brokers: &str) -> manifest::Validated {
@@ -38,7 +43,7 @@ impl Scenario {
         settle(&mut world);
         let cluster = Cluster::new(2, None);
         world.ordered_topics = cluster.observed();
-        Scenario { world, cluster, accepts_changes: true, reports_locks: false }
+        Scenario { world, cluster, accepts_changes: true, reports_locks: false, awaits_consumers_on: &[] }
     }
 
     /// Two broker groups of version 0.3, with an orderly consumer of an ordinary topic.
@@ -47,7 +52,14 @@ impl Scenario {
         settle(&mut world);
         let mut cluster = Cluster::new(2, None);
         cluster.brokers.values_mut().for_each(|broker| broker.topic.needs_list = false);
-        Scenario { world, cluster, accepts_changes: true, reports_locks: true }
+        Scenario { world, cluster, accepts_changes: true, reports_locks: true, awaits_consumers_on: &[] }
+    }
+
+    /// Two broker groups with an ordinary topic that no consumer group has read.
+    fn without_consumers() -> Scenario {
+        let mut scenario = Scenario { awaits_consumers_on: &[0, 1, 2], ..Scenario::new() };
+        scenario.cluster.brokers.values_mut().for_each(|broker| broker.topic.needs_list = false);
+        scenario
     }
 
     fn with_list() -> Scenario {
@@ -83,10 +95,16 @@ impl Scenario {
 
     fn observe(&mut self) {
         self.world.ordered_topics = self.cluster.observed();
-        for master in self.world.ordered_topics.masters.values_mut() {
+        for (index, master) in &mut self.world.ordered_topics.masters {
             if let Observation::Known(master) = master {
                 master.topics.values_mut().for_each(|copy| copy.needs_list |= copy.state.is_some());
                 master.consumed_orderly.extend(self.reports_locks.then(|| TOPIC.to_owned()));
+
+                if self.awaits_consumers_on.contains(index) {
+                    master.awaiting_consumers.insert(TOPIC.to_owned());
+                } else {
+                    master.consumed.insert(TOPIC.to_owned());
+                }
             }
         }
     }
@@ -164,6 +182,96 @@ fn a_topic_with_locks_keeps_its_keys_in_a_scale_out_that_comes_with_the_upgrade(
     scenario.cluster.broker(2).topic.needs_list = false;
     scenario.edit("groups: 3");
     assert_eq!((scenario.has_list(), &*scenario.list()), (true, "g0:4;g1:4"));
+}
+
+#[test]
+fn a_topic_without_consumers_gets_its_list_before_a_group_joins() {
+    let mut scenario = Scenario::without_consumers();
+    scenario.run();
+    assert!(!scenario.has_list(), "its route has not changed yet");
+
+    scenario.accepts_changes = false;
+    scenario.cluster.add_group(GroupState::Joining);
+    scenario.edit("groups: 3");
+    assert_eq!(scenario.permission(2), "4");
+
+    scenario.accepts_changes = true;
+    scenario.run();
+    assert_eq!((scenario.permission(2), scenario.has_list(), &*scenario.list()), ("6", true, "g0:4;g1:4"));
+}
+
+#[test]
+fn a_topic_without_consumers_gets_its_list_before_a_group_drains() {
+    let mut scenario = Scenario::without_consumers();
+    scenario.cluster.consumer_is_offline = true;
+
+    scenario.edit("groups: 1");
+
+    assert_eq!((scenario.has_list(), &*scenario.list()), (true, "g0:4;g1:4"));
+    assert_eq!(scenario.permission(1), "6");
+}
+
+#[test]
+fn a_topic_without_consumers_gets_its_list_before_a_fixed_master_restarts() {
+    let mut scenario = Scenario::without_consumers();
+    let masters = |scenario: &Scenario| {
+        [0, 1].map(|group| scenario.world.pods[&format!("{}-0", name(group))].uid.clone())
+    };
+    let before = masters(&scenario);
+
+    scenario.accepts_changes = false;
+    scenario.edit("groups: 2, config: { maxMessageSize: 8MiB }");
+    assert_eq!(masters(&scenario), before);
+    assert_eq!([0, 1].map(|group| scenario.permission(group)), ["6", "6"]);
+
+    scenario.accepts_changes = true;
+    scenario.run();
+    assert!(scenario.has_list());
+    assert_ne!(masters(&scenario), before);
+}
+
+#[test]
+fn a_topic_that_is_consumed_on_any_master_or_declines_gets_no_list_in_a_scale_out() {
+    let consumed = Scenario { awaits_consumers_on: &[1], ..Scenario::without_consumers() };
+    let mut declining = Scenario::without_consumers();
+    declining.cluster.brokers.values_mut().for_each(|broker| broker.topic.declines_list = true);
+
+    for mut scenario in [consumed, declining] {
+        scenario.cluster.add_group(GroupState::Joining);
+        scenario.edit("groups: 3");
+        assert_eq!((scenario.permission(2), scenario.has_list()), ("6", false));
+    }
+}
+
+#[test]
+fn a_restart_gives_a_topic_without_consumers_a_list_only_if_it_changes_the_route() {
+    let mut scenario = Scenario::without_consumers();
+    scenario.observe();
+    let now = scenario.world.now;
+
+    let cases = [
+        (CURRENT, "Async", "Async", true),
+        (CURRENT, "Async", "Controller", true),
+        (CURRENT, "Controller", "Controller", false),
+        ("0.3.0", "Async", "Async", false),
+    ];
+    for (version, from, to, expected) in cases {
+        let read = |mode: &str, max_message_size: &str| {
+            let brokers = json!({
+                "groups": 2, "replicasPerGroup": 3, "replication": { "mode": mode }, "storage": { "size": "10Gi" },
+                "config": { "maxMessageSize": max_message_size },
+            });
+            let spec = json!({ "version": version, "nameServers": { "replicas": 1 }, "brokers": brokers });
+            manifest::read(&json!({ "metadata": { "name": "mq" }, "spec": spec })).unwrap()
+        };
+        let mut observed = settled(&read(from, "4MiB"), &OperatorSettings::default(), now);
+        observed.topics = scenario.world.ordered_topics.clone();
+
+        let steps = planner::plan(&read(to, "8MiB"), &observed, now).steps;
+
+        let fixes = steps.iter().any(|step| step.event == Some("QueueListFixed"));
+        assert_eq!(fixes, expected, "{version}: {from} to {to}");
+    }
 }
 
 #[test]
@@ -261,7 +369,7 @@ fn a_list_that_routes_do_not_have_is_removed() {
 #[test]
 fn a_paused_cluster_starts_no_move_but_opens_the_queues_of_one_that_is_settling() {
     let mut scenario = Scenario::with_list();
-    let mut paused = serde_json::json!(scenario.world.manifest.cluster());
+    let mut paused = json!(scenario.world.manifest.cluster());
     paused["spec"]["paused"] = true.into();
     scenario.world.manifest = manifest::read(&paused).unwrap();
 
