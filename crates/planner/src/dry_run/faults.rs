@@ -13,6 +13,7 @@ use crate::step::ControllerCommand;
 /// Each seed takes about a second. Try more after changing the planner.
 const SEEDS: u64 = 2;
 const RECONCILES: usize = 120;
+const MINOR_VERSION: &str = concat!(env!("CARGO_PKG_VERSION_MAJOR"), ".", env!("CARGO_PKG_VERSION_MINOR"));
 
 #[test]
 fn modes_never_mix_and_members_restart_one_at_a_time_under_faults() {
@@ -27,7 +28,8 @@ fn run(seed: u64) {
     };
     let read = |spec: &Value| manifest::read(&json!({ "metadata": { "name": "mq" }, "spec": spec })).unwrap();
     let brokers = json!({ "groups": 1 + seed % 2, "storage": { "size": "1Gi" } });
-    let mut spec = json!({ "version": "0.3.0", "nameServers": { "replicas": 1 }, "brokers": brokers });
+    let mut spec = json!({ "version": manifest::versions::CURRENT, "nameServers": { "replicas": 1 }, "brokers": brokers });
+    testkit::light::complete(&mut spec);
     let now: Timestamp = "2030-01-01T00:00:00Z".parse().unwrap();
     let observed = settled(&read(&spec), &OperatorSettings::default(), now);
     spec["brokers"]["replication"]["mode"] = json!("Controller");
@@ -40,7 +42,7 @@ fn run(seed: u64) {
                 1 => spec["controllers"]["replicas"] = json!(1 + 2 * below(3)),
                 2 => spec["stopped"] = json!(spec["stopped"] != true),
                 3 => spec["brokers"]["groups"] = json!(1 + below(2)),
-                _ => spec["version"] = json!(format!("0.3.{}", below(9))),
+                _ => spec["version"] = json!(format!("{MINOR_VERSION}.{}", below(9))),
             }
             manifest = read(&spec);
         }

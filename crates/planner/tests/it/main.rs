@@ -6,4 +6,5 @@ mod golden;
 mod model;
 mod rehearsal;
 mod scheduling;
+mod versions;
 mod world;

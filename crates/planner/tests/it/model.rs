@@ -20,13 +20,24 @@ mod user;
 use kubernetes::World;
 use random::Random;
 use testkit::campaign::{Seeds, is_replay};
-use user::User;
+use user::{Releases, User};
+
+use crate::versions::{BAD_VERSION, CURRENT, LATER};
 
 #[test]
 fn cluster_loses_no_data_and_converges_under_random_faults() {
-    Seeds::new(1..9, 2_000)
+    run_schedules(Seeds::new(1..9, 2_000), Releases { first: CURRENT, later: LATER, bad: BAD_VERSION });
+}
+
+#[test]
+fn cluster_of_version_0_3_loses_no_data_and_converges_under_random_faults() {
+    run_schedules(Seeds::new(1..2, 200), Releases { first: "0.3.0", later: "0.3.1", bad: "0.3.666" });
+}
+
+fn run_schedules(seeds: Seeds, releases: Releases) {
+    seeds
         .with_regressions(regression_seeds())
-        .run(|seed| run_schedule(seed, is_replay()).unwrap_or_else(|e| panic!("seed {seed}: {e}")));
+        .run(|seed| run_schedule(seed, releases, is_replay()).unwrap_or_else(|e| panic!("seed {seed}: {e}")));
 }
 
 /// Returns the seeds that have failed in the past.
@@ -34,9 +45,9 @@ fn regression_seeds() -> impl Iterator<Item = u64> {
     include_str!("model/seeds.txt").lines().filter_map(|line| line.parse().ok())
 }
 
-fn run_schedule(seed: u64, verbose: bool) -> Result<(), String> {
+fn run_schedule(seed: u64, releases: Releases, verbose: bool) -> Result<(), String> {
     let mut random = Random::new(seed);
-    let mut user = User::new(&mut random);
+    let mut user = User::new(releases, &mut random);
     let mut world = World::new(user.manifest(), verbose);
     for _ in 0..120 {
         user.act(&mut world, &mut random);

@@ -14,6 +14,8 @@ use planner::observed::{Observed, OperatorSettings};
 use planner::step::Action;
 use serde_json::{Value, json};
 
+use crate::versions::{CURRENT, LATER};
+
 fn now() -> k8s_openapi::jiff::Timestamp {
     "2030-01-01T00:00:00Z".parse().unwrap()
 }
@@ -22,7 +24,7 @@ fn manifest(fields: &[(&str, Value)]) -> Validated {
     let mut document = json!({
         "apiVersion": "gantry.rs/v1", "kind": "RocketMQCluster", "metadata": { "name": "mq" },
         "spec": {
-            "version": "0.3.0",
+            "version": CURRENT,
             "nameServers": { "replicas": 1 },
             "brokers": { "groups": 2, "replicasPerGroup": 2, "storage": { "size": "10Gi" } },
         },
@@ -30,7 +32,8 @@ fn manifest(fields: &[(&str, Value)]) -> Validated {
     for (path, value) in fields {
         *path.split('.').fold(&mut document["spec"], |node, name| &mut node[name]) = value.clone();
     }
-    manifest::load(&document.to_string()).unwrap_or_else(|problems| panic!("{problems}"))
+    manifest::load(&testkit::light::manifest(&document.to_string()))
+        .unwrap_or_else(|problems| panic!("{problems}"))
 }
 
 /// Runs a dry run of changing the `after` fields on a converged cluster.
@@ -86,7 +89,7 @@ fn unchanged_manifest_plans_nothing() {
 
 #[test]
 fn upgrade_restarts_slaves_first_while_other_groups_accept_writes() {
-    let run = change(&[], &[("version", json!("0.3.1"))]);
+    let run = change(&[], &[("version", json!(LATER))]);
     assert_eq!(
         restarts(&run),
         ["mq-namesrv-0", "mq-broker-0-1", "mq-broker-0-0", "mq-broker-1-1", "mq-broker-1-0"]
@@ -109,23 +112,23 @@ fn single_group_stops_accepting_writes_while_its_master_restarts() {
 fn sync_group_pauses_once_for_both_its_slave_and_its_master() {
     let sync = ("brokers.replication.mode", json!("Sync"));
     let pods = |group: u32| [format!("mq-broker-{group}-1"), format!("mq-broker-{group}-0")];
-    let run = change(std::slice::from_ref(&sync), &[("version", json!("0.3.1"))]);
+    let run = change(std::slice::from_ref(&sync), &[("version", json!(LATER))]);
     let once = |group| Pause { restarts: pods(group).to_vec(), ..pause(group, &[]) };
     assert_eq!(run.pauses, [once(0), once(1)]);
     assert_is_ready(&run, 5);
     // A single group pauses until both members are ready again.
-    let run = change(&[sync.clone(), ("brokers.groups", json!(1))], &[("version", json!("0.3.1"))]);
+    let run = change(&[sync.clone(), ("brokers.groups", json!(1))], &[("version", json!(LATER))]);
     assert_eq!(run.pauses, [Pause { others_writable: false, ..once(0) }]);
     assert_is_ready(&run, 3);
     // Slave restarts also pause the group when masters need approval.
     let supervised = ("brokers.rollout.approval", json!("Supervised"));
-    let run = change(&[sync.clone(), supervised], &[("version", json!("0.3.1"))]);
+    let run = change(&[sync.clone(), supervised], &[("version", json!(LATER))]);
     let order = ["mq-broker-0-1", "mq-broker-1-1", "mq-broker-0-0", "mq-broker-1-0"];
     let paused: Vec<&String> = run.pauses.iter().flat_map(|pause| &pause.restarts).collect();
     assert_eq!((paused.len(), paused), (4, order.map(str::to_owned).iter().collect()));
     // With a third member, a slave can restart without a pause.
     let three = ("brokers.replicasPerGroup", json!(3));
-    let run = change(&[sync, three], &[("version", json!("0.3.1"))]);
+    let run = change(&[sync, three], &[("version", json!(LATER))]);
     assert_eq!(run.pauses, [pause(0, &["mq-broker-0-0"]), pause(1, &["mq-broker-1-0"])]);
 }
 
@@ -133,7 +136,7 @@ fn sync_group_pauses_once_for_both_its_slave_and_its_master() {
 #[test]
 fn approved_masters_restart_one_at_a_time() {
     let supervised = ("brokers.rollout.approval", json!("Supervised"));
-    let run = change(&[supervised], &[("version", json!("0.3.1"))]);
+    let run = change(&[supervised], &[("version", json!(LATER))]);
     assert_eq!(
         restarts(&run),
         ["mq-namesrv-0", "mq-broker-0-1", "mq-broker-1-1", "mq-broker-0-0", "mq-broker-1-0"]
@@ -190,7 +193,7 @@ fn required_manual_actions_are_reported_at_the_end() {
 #[test]
 fn rollout_waits_for_the_maintenance_window() {
     let window = json!([{ "schedule": "0 3 * * 6", "duration": "1h" }]);
-    let run = change(&[("brokers.rollout.window", window)], &[("version", json!("0.3.1"))]);
+    let run = change(&[("brokers.rollout.window", window)], &[("version", json!(LATER))]);
     assert_eq!(
         waits(&run)[0],
         "no window of spec.brokers.rollout.window is open; the next opens at 2030-01-05T03:00:00Z"
@@ -215,7 +218,7 @@ fn pod_that_is_not_ready_at_the_start_stays_so() {
     let mut observed = settled(&manifest(&[]), &OperatorSettings::default(), now());
     let slave = observed.pods.iter_mut().find(|pod| pod.name == "mq-broker-0-1").unwrap();
     (slave.ready, slave.ready_since) = (false, Some("2029-12-31T23:00:00Z".parse().unwrap()));
-    let changed = manifest(&[("version", json!("0.3.1"))]);
+    let changed = manifest(&[("version", json!(LATER))]);
     let run = simulate(&changed, &observed, now());
     // A pod need not be ready for its own restart.
     assert_eq!(restarts(&run)[1], "mq-broker-0-1");
@@ -232,7 +235,7 @@ fn unreachable_members_are_assumed_to_have_their_configured_settings() {
     observed.members.clear();
     let same = simulate(&manifest(&[]), &observed, now());
     assert_eq!(same.timeline, vec![]);
-    let changed = simulate(&manifest(&[("version", json!("0.3.1"))]), &observed, now());
+    let changed = simulate(&manifest(&[("version", json!(LATER))]), &observed, now());
     assert_eq!(restarts(&changed).len(), 5);
     assert_is_ready(&changed, 5);
 }
@@ -244,7 +247,7 @@ fn restarted_pod_returns_to_its_node() {
     for pod in &mut observed.pods {
         pod.node = Some(format!("node-of-{}", pod.name));
     }
-    let run = simulate(&manifest(&[("version", json!("0.3.1"))]), &observed, now());
+    let run = simulate(&manifest(&[("version", json!(LATER))]), &observed, now());
     assert_eq!(restarts(&run).len(), 5);
     assert!(run.after.pods.iter().all(|pod| pod.node == Some(format!("node-of-{}", pod.name))));
 }

@@ -16,6 +16,7 @@ use testkit::campaign::Seeds;
 use crate::model::Random;
 use crate::model::kubernetes::World;
 use crate::model::operator::{reconcile, settle};
+use crate::versions::CURRENT;
 
 mod defaults;
 
@@ -25,6 +26,15 @@ const INTERNAL: &str = "tls: { internal: Required },";
 
 #[test]
 fn members_stay_connected_during_any_switch_with_any_propagation_delay() {
+    switch_randomly(CURRENT, Seeds::new(1..5, 204));
+}
+
+#[test]
+fn members_of_version_0_3_stay_connected_during_any_switch() {
+    switch_randomly("0.3.0", Seeds::new(1..2, 51));
+}
+
+fn switch_randomly(version: &str, seeds: Seeds) {
     let edits = [
         ("Disabled", ""),
         ("Permissive", "tls: {},"),
@@ -32,9 +42,11 @@ fn members_stay_connected_during_any_switch_with_any_propagation_delay() {
         ("Disabled", INTERNAL),
         ("Required", INTERNAL),
     ];
-    let edits = edits.map(|(mode, extra)| manifest(mode, extra));
-    let first = running("Disabled", "");
-    Seeds::new(1..5, 204).run(|seed| {
+    let edits = edits.map(|(mode, extra)| versioned(version, mode, extra));
+    let mut first = World::new(edits[0].clone(), false);
+    settle(&mut first);
+
+    seeds.run(|seed| {
         let (mut world, mut random) = (first.clone(), Random::new(seed));
         let mut kubelets = Kubelets::new(&world);
         for round in 0..200 {
@@ -47,7 +59,8 @@ fn members_stay_connected_during_any_switch_with_any_propagation_delay() {
             kubelets.run_round(&mut world, &mut random, round % 3 == 0);
         }
         world.stale_revisions.clear();
-        edit(&mut world, "Required", &format!("{INTERNAL} {ACL}"));
+        world.manifest = versioned(version, "Required", &format!("{INTERNAL} {ACL}"));
+        settle(&mut world);
         let reported = ["Ready", "Secured", "CertificatesValid"].map(|kind| reason(&world, kind));
         assert_eq!(reported, ["AllInSync", "Protected", "Valid"], "seed {seed}");
         assert!(
@@ -59,7 +72,7 @@ fn members_stay_connected_during_any_switch_with_any_propagation_delay() {
 
 #[test]
 fn version_and_tls_change_in_one_edit_and_back_without_disconnecting_members() {
-    let old = manifest("Disabled", "acl: { enabled: false },");
+    let old = versioned("0.3.0", "Disabled", "acl: { enabled: false },");
     let new = versioned("1.0.0", "Permissive", &format!("acl: {{ enabled: false }}, {INTERNAL}"));
     let mut first = World::new(old.clone(), false);
     settle(&mut first);
@@ -234,9 +247,10 @@ fn no_steps_are_planned_when_only_secret_metadata_is_visible() {
 }
 
 fn manifest(mode: &str, extra: &str) -> Validated {
-    versioned("0.3.0", mode, extra)
+    versioned(CURRENT, mode, extra)
 }
 
+/// Returns a manifest without users and internal TLS, unless `extra` names them.
 fn versioned(version: &str, mode: &str, extra: &str) -> Validated {
     let text = format!(
         "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: {{ name: mq }}\n\
@@ -244,7 +258,7 @@ fn versioned(version: &str, mode: &str, extra: &str) -> Validated {
          brokers: {{ groups: 1, replicasPerGroup: 2, replication: {{ mode: Async }}, storage: {{ size: 4Gi }} }}, \
          listeners: [{{ name: internal, type: PodService, port: 10911, tls: {{ mode: {mode} }} }}] }}"
     );
-    manifest::load(&text).unwrap()
+    manifest::load(&testkit::light::open_manifest(&text)).unwrap()
 }
 
 fn running(mode: &str, extra: &str) -> World {

@@ -18,6 +18,7 @@ use testkit::campaign::Seeds;
 use super::kubernetes::World;
 use super::operator::{reconcile, settle};
 use super::random::Random;
+use crate::versions::{CURRENT, LATER};
 
 /// The owner ID of the cluster at the other site.
 const OTHER: &str = "other";
@@ -450,13 +451,13 @@ fn former_primary_with_controllers_is_upgraded_and_scaled_as_a_standby() {
     let primary = settled(&load(&spec), &OperatorSettings::default(), now);
     spec["archive"]["primary"] = json!("b");
     let demoted = simulate(&load(&spec), &primary, now).after;
-    spec["version"] = json!("0.3.1");
+    spec["version"] = json!(LATER);
     (spec["brokers"]["groups"], spec["brokers"]["replicasPerGroup"]) = (json!(2), json!(2));
     let run = simulate(&load(&spec), &demoted, now + Duration::from_secs(3_600));
     let status = &run.after.cluster.status;
     assert_eq!((&run.waiting, &run.pauses), (&vec![], &vec![]));
     assert_eq!(summary(status), ["True Standby", "False Standby", "False AsExpected", "True Standby"]);
-    assert_eq!((status.version.as_deref(), status.brokers.members), (Some("0.3.1"), 4));
+    assert_eq!((status.version.as_deref(), status.brokers.members), (Some(LATER), 4));
 }
 
 const SERVING: [&str; 4] = ["True AllInSync", "True AllGroupsWritable", "False AsExpected", "True UpToDate"];
@@ -467,7 +468,7 @@ fn claim(group: u32, owner: &str) -> String {
 
 fn spec() -> Value {
     json!({
-        "version": "0.3.0",
+        "version": CURRENT,
         "nameServers": { "replicas": 1 },
         "brokers": { "groups": 2, "replicasPerGroup": 2, "storage": { "size": "1Gi" } },
         "archive": { "url": "s3://backups/mq" },
@@ -475,6 +476,9 @@ fn spec() -> Value {
 }
 
 fn load(spec: &Value) -> Validated {
+    let mut spec = spec.clone();
+    testkit::light::complete(&mut spec);
+
     manifest::read(&json!({ "metadata": { "name": "mq" }, "spec": spec })).unwrap()
 }
 

@@ -3,6 +3,7 @@
 
 use std::sync::LazyLock;
 
+use crate::versions::{CURRENT, LATER};
 use manifest::Validated;
 use planner::Timestamp;
 use planner::dry_run::{DryRun, TimelineEntry, new_cluster, simulate};
@@ -131,7 +132,7 @@ fn new_controller_leader_without_heartbeats_changes_nothing() {
 #[test]
 fn upgrade_restarts_leader_and_master_last_and_redirects_services_without_stopping_writes() {
     let mut scenario = Scenario::settled();
-    scenario.spec["version"] = json!("0.3.1");
+    scenario.spec["version"] = json!(LATER);
     let run = scenario.converge();
     let expected = [
         "evict mq-namesrv-0",
@@ -476,7 +477,7 @@ impl Scenario {
             "groups": 1, "replicasPerGroup": 3, "replication": { "mode": "Controller" }, "storage": { "size": "10Gi" },
         });
         let spec = json!({
-            "version": "0.3.0", "nameServers": { "replicas": 1 }, "masterService": { "enabled": true }, "brokers": brokers,
+            "version": CURRENT, "nameServers": { "replicas": 1 }, "masterService": { "enabled": true }, "brokers": brokers,
         });
         let scenario =
             Scenario { spec, observed: Observed::default(), now: "2030-01-01T00:00:00Z".parse().unwrap() };

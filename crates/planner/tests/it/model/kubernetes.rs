@@ -22,8 +22,8 @@ use serde_json::{Value, json};
 use crate::model::Random;
 use crate::model::archive::Bucket;
 
-/// A version whose image cannot be pulled.
-pub const BAD_VERSION: &str = "0.3.666";
+/// The end of each version whose image cannot be pulled.
+const BAD_PATCH: &str = ".666";
 const NODES: u64 = 3;
 /// Number of past views that the operator's caches may return.
 const MAX_STALE_VIEWS: usize = 12;
@@ -208,7 +208,8 @@ impl World {
     fn start_pod(&mut self, name: &str, random: &mut Random) {
         let node = 1 + random.below(NODES);
         let pod = self.kubernetes.pods.get_mut(name).unwrap();
-        let bad = pod.image.ends_with(BAD_VERSION);
+        let bad = pod.image.ends_with(BAD_PATCH);
+        pod.created = Some(self.now);
         pod.node = Some(format!("node-{node}"));
         pod.host_ip = Some(format!("192.168.0.{node}"));
         pod.failure_reason = bad.then(|| "ImagePullBackOff".to_owned());

@@ -9,24 +9,25 @@ use serde_json::{Value, json};
 use crate::model::Random;
 use crate::model::kubernetes::World;
 use crate::model::operator::{reconcile, settle};
+use crate::versions::{CURRENT, LATER};
 
 const SECURED: &str = "tls: {}, acl: { enabled: true, superUserSecretRef: { name: admin } },";
-/// The version of the operator that creates the clusters, whose manifests name none.
-const OPERATOR_VERSION: &str = "0.3.0";
 const NONE: [&str; 0] = [];
 
-fn manifest(spec: &str, brokers: &str) -> manifest::Validated {
-    let text = format!(
+fn text(spec: &str, brokers: &str) -> String {
+    format!(
         "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: {{ name: mq, namespace: default }}\n\
          spec: {{ {spec} brokers: {{ storage: {{ size: 10Gi }}, {brokers} }} }}\n"
-    );
-    let existing = manifest::Existing { version: Some(OPERATOR_VERSION.to_owned()), has_controllers: false };
-    manifest::load(&text).unwrap().for_existing(&existing).unwrap()
+    )
+}
+
+fn manifest(spec: &str, brokers: &str) -> manifest::Validated {
+    manifest::load(&testkit::light::manifest(&text(spec, brokers))).unwrap()
 }
 
 fn running(spec: &str, brokers: &str) -> World {
     let mut world = World::new(manifest(spec, brokers), false);
-    world.operator.version = OPERATOR_VERSION.to_owned();
+    world.operator.version = CURRENT.to_owned();
     let admin = ObservedSecret { version: "1".to_owned(), certificate: Err(String::new()), user: Ok(()) };
     world.secrets.insert("admin".to_owned(), Some(admin));
     settle(&mut world);
@@ -80,7 +81,7 @@ fn restored_objects_are_adopted_without_a_restart_or_a_new_secret() {
     let (pods, authority) = (pod_uids(&world), object(&world, Kind::Secret, "mq-ca")["data"].clone());
     orphan_all(&mut world);
     create_again(&mut world);
-    world.operator.version = "0.3.7".to_owned();
+    world.operator.version = LATER.to_owned();
     world.history.clear();
     settle(&mut world);
     assert_eq!((condition(&world, "Ready"), pod_uids(&world)), ("True AllInSync".to_owned(), pods));
@@ -103,12 +104,12 @@ fn restore_waits_for_all_stateful_sets_if_a_removed_group_has_left_its_volumes()
     settle(&mut world);
     orphan_all(&mut world);
     create_again(&mut world);
-    world.operator.version = "0.3.7".to_owned();
+    world.operator.version = LATER.to_owned();
     let late = ["mq-broker-2", "mq-namesrv"]
         .map(|name| world.objects.remove_entry(&ObjectRef::new(Kind::StatefulSet, name)).unwrap());
     run(&mut world, 5);
     assert_eq!(world.cluster.status.brokers.group_statuses, []);
-    assert_eq!(world.live_plan().status.target_version.as_deref(), Some("0.3.0"));
+    assert_eq!(world.live_plan().status.target_version.as_deref(), Some(CURRENT));
     world.objects.extend(late);
     settle(&mut world);
     assert_eq!((world.groups(), condition(&world, "Ready").as_str()), (vec![0, 2], "True AllInSync"));
@@ -183,7 +184,12 @@ fn no_service_account_is_created_if_the_manifest_names_one() {
 
 #[test]
 fn version_is_the_operators_at_creation_and_stays() {
-    let mut world = running("", "");
+    let existing = manifest::Existing { version: Some("0.3.0".to_owned()), has_controllers: false };
+    let old = |spec| manifest::load(&text(spec, "")).unwrap().for_existing(&existing).unwrap();
+    let mut world = World::new(old(""), false);
+    world.operator.version = "0.3.0".to_owned();
+    settle(&mut world);
+
     let images = |world: &World| Vec::from_iter(world.pods.values().map(|pod| pod.image.clone()));
     let before = images(&world);
     assert!(before.iter().all(|image| image.ends_with(":0.3.0")), "{before:?}");
@@ -191,7 +197,7 @@ fn version_is_the_operators_at_creation_and_stays() {
     settle(&mut world);
     assert_eq!(images(&world), before);
     for spec in ["version: 0.3.1+7,", ""] {
-        world.manifest = manifest(spec, "");
+        world.manifest = old(spec);
         settle(&mut world);
         assert!(images(&world).iter().all(|image| image.ends_with(":0.3.1_7")), "{spec}");
         assert_eq!(world.cluster.status.version.as_deref(), Some("0.3.1+7"));

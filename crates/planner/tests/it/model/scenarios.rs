@@ -12,21 +12,26 @@ use planner::step::{Action, Plan, Step, Waiting};
 use serde_json::json;
 
 use crate::model::Random;
-use crate::model::kubernetes::{BAD_VERSION, World};
+use crate::model::kubernetes::World;
 use crate::model::operator::{reconcile, settle};
+use crate::versions::{BAD_VERSION, CURRENT, LATER};
 
-const TWO_BY_TWO: &str = "
+const TWO_BY_TWO: &str = concat!(
+    "
 apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: mq, namespace: default }
 spec:
-  version: 0.3.0
+  version: ",
+    env!("CARGO_PKG_VERSION"),
+    "
   nameServers: { replicas: 3 }
   brokers:
     groups: 2
     replicasPerGroup: 2
     storage: { size: 10Gi }
-";
+"
+);
 
 #[test]
 fn new_cluster_records_its_groups_first_and_creates_services_before_pods() {
@@ -124,6 +129,7 @@ fn converged_cluster_needs_no_writes_including_status() {
             "Secured=False PartlyOpen",
             "StorageResized=True Matches",
             "ZoneRedundant=False SharedZone",
+            "CertificatesValid=True Valid",
         ]
     );
 }
@@ -131,7 +137,7 @@ fn converged_cluster_needs_no_writes_including_status() {
 #[test]
 fn upgrade_restarts_slaves_first_and_masters_only_when_read_only() {
     let mut world = settled(TWO_BY_TWO);
-    change(&mut world, &TWO_BY_TWO.replace("version: 0.3.0", "version: 0.3.1"));
+    change(&mut world, &TWO_BY_TWO.replace(CURRENT, LATER));
     assert_eq!(
         restarts(&world),
         [
@@ -154,7 +160,7 @@ fn upgrade_restarts_slaves_first_and_masters_only_when_read_only() {
         };
         assert!(pushes("4"), "{:#?}", world.history);
     }
-    assert_eq!(world.cluster.status.version.as_deref(), Some("0.3.1"));
+    assert_eq!(world.cluster.status.version.as_deref(), Some(LATER));
 }
 
 #[test]
@@ -238,7 +244,7 @@ fn a_name_server_restarts_only_while_clients_reach_another_one() {
 fn name_servers_restart_only_while_running_brokers_are_registered_at_the_others() {
     let mut world = settled(TWO_BY_TWO);
     world.unregistered.insert(("mq-broker-1-0".to_owned(), "mq-namesrv-1".to_owned()));
-    world.manifest = manifest::load(&TWO_BY_TWO.replace("replicas: 3", "replicas: 3, warmUp: 11s")).unwrap();
+    world.manifest = load(&TWO_BY_TWO.replace("replicas: 3", "replicas: 3, warmUp: 11s")).unwrap();
     world.history.clear();
 
     run(&mut world, 80);
@@ -257,11 +263,11 @@ fn name_servers_restart_only_while_running_brokers_are_registered_at_the_others(
 fn single_name_server_is_available_while_a_group_becomes_read_only() {
     let one = TWO_BY_TWO.replace("replicas: 3", "replicas: 1");
     let mut world = settled(&one);
-    world.manifest = manifest::load(&one.replace("version: 0.3.0", "version: 0.3.1")).unwrap();
+    world.manifest = load(&one.replace(CURRENT, LATER)).unwrap();
     world.history.clear();
     let mut random = Random::with_state(11);
     let mut read_only = 0;
-    while world.cluster.status.version.as_deref() != Some("0.3.1") {
+    while world.cluster.status.version.as_deref() != Some(LATER) {
         world.tick(&mut random, false);
         let before: Vec<bool> = [0, 1].map(|group| is_configured_read_only(&world, group)).to_vec();
         reconcile(&mut world, &mut random, false).unwrap();
@@ -294,7 +300,7 @@ fn single_name_server_restarts_only_when_no_group_is_read_only() {
     let mut world = settled(&one);
     // The name server's settings change after a broker's restart has started.
     let broker = one.replace("groups: 2", "groups: 2\n    config: { maxMessageSize: 8MiB }");
-    world.manifest = manifest::load(&broker).unwrap();
+    world.manifest = load(&broker).unwrap();
     while !is_configured_read_only(&world, 0) {
         run(&mut world, 1);
     }
@@ -312,7 +318,7 @@ fn name_server_rollout_starts_only_in_a_window_and_continues_after_it() {
     let weekly = "groups: 2\n    rollout: { window: [{ schedule: \"0 3 * * 6\", duration: 1h }] }";
     let weekly = TWO_BY_TWO.replace("groups: 2", weekly);
     let mut world = settled(&weekly);
-    world.manifest = manifest::load(&weekly.replace("version: 0.3.0", "version: 0.3.1")).unwrap();
+    world.manifest = load(&weekly.replace(CURRENT, LATER)).unwrap();
     world.history.clear();
     run(&mut world, 20);
     assert_eq!(restarts(&world), Vec::<String>::new());
@@ -339,7 +345,7 @@ fn name_server_rollout_starts_only_in_a_window_and_continues_after_it() {
 fn name_server_rollout_waits_for_other_clusters_and_takes_a_slot() {
     let mut world = settled(TWO_BY_TWO);
     let warmer = TWO_BY_TWO.replace("replicas: 3", "replicas: 3, warmUp: 11s");
-    world.manifest = manifest::load(&warmer).unwrap();
+    world.manifest = load(&warmer).unwrap();
     run(&mut world, 1);
     world.tick(&mut Random::with_state(11), false);
     let plan = |world: &World, may_roll: bool| {
@@ -412,7 +418,7 @@ fn group_is_replaced_under_random_faults() {
     for seed in 1..4 {
         let mut random = Random::new(seed);
         let mut world = settled(TWO_BY_TWO);
-        world.manifest = manifest::load(&listing(&[1, 4])).unwrap();
+        world.manifest = load(&listing(&[1, 4])).unwrap();
         for _ in 0..60 {
             world.tick(&mut random, true);
             reconcile(&mut world, &mut random, true).unwrap();
@@ -426,7 +432,7 @@ fn group_is_replaced_under_random_faults() {
 fn removed_index_is_rejected_even_after_the_status_is_lost() {
     let mut world = settled(TWO_BY_TWO);
     change(&mut world, &listing(&[1]));
-    world.manifest = manifest::load(&listing(&[0, 1])).unwrap();
+    world.manifest = load(&listing(&[0, 1])).unwrap();
     for status in [world.cluster.status.clone(), ClusterStatus::default()] {
         world.cluster.status = status;
         let plan = world.live_plan();
@@ -449,7 +455,7 @@ fn recreated_cluster_must_list_the_groups_of_its_volumes() {
 #[test]
 fn group_is_removed_only_when_its_members_have_the_latest_settings() {
     let mut world = settled(TWO_BY_TWO);
-    world.manifest = manifest::load(&TWO_BY_TWO.replace("groups: 2", "groups: 1")).unwrap();
+    world.manifest = load(&TWO_BY_TWO.replace("groups: 2", "groups: 1")).unwrap();
     let is_being_removed = |world: &World| {
         world.live_plan().steps.iter().any(|step| match &step.action {
             Action::RecordStatus(status) => status.brokers.group_statuses[1].state == GroupState::Removing,
@@ -474,7 +480,7 @@ fn drain_of_a_group_without_a_master_times_out_and_can_be_forced() {
     world.pods.get_mut("mq-broker-1-0").unwrap().ready = false;
     world.members.get_mut("mq-broker-1-0").unwrap().starts_in = u64::MAX;
     let one = TWO_BY_TWO.replace("groups: 2", "groups: 1\n    scaleIn: { drainTimeout: 10m }");
-    world.manifest = manifest::load(&one).unwrap();
+    world.manifest = load(&one).unwrap();
     run(&mut world, 10);
     assert_eq!(condition_of(&world.live_plan().status, "ScaleIn"), "False Draining");
     world.now = Timestamp::from_second(world.now.as_second() + 600).unwrap();
@@ -482,7 +488,7 @@ fn drain_of_a_group_without_a_master_times_out_and_can_be_forced() {
     assert_eq!(condition_of(&plan.status, "ScaleIn"), "False TimedOut");
     let timed_out = plan.waiting.iter().find(|waiting| waiting.reason.as_str() == "TimedOut").unwrap();
     assert!(timed_out.blocked && timed_out.message.contains("mq-broker-1-0"), "{timed_out:?}");
-    world.manifest = manifest::load(&one.replace("scaleIn: {", "scaleIn: { policy: Force,")).unwrap();
+    world.manifest = load(&one.replace("scaleIn: {", "scaleIn: { policy: Force,")).unwrap();
     settle(&mut world);
     assert_eq!(world.groups(), [0]);
 }
@@ -520,7 +526,7 @@ fn observed_generation_advances_only_when_the_manifest_is_fully_applied() {
     let mut world = settled(TWO_BY_TWO);
     let before = world.cluster.generation;
     assert_eq!(world.cluster.status.observed_generation, Some(before));
-    world.manifest = manifest::load(&TWO_BY_TWO.replace("10Gi", "10Gi, fileReservedTime: 71h")).unwrap();
+    world.manifest = load(&TWO_BY_TWO.replace("10Gi", "10Gi, fileReservedTime: 71h")).unwrap();
     world.cluster.generation += 1;
     let observed = |world: &World| {
         let status = world.live_plan().status;
@@ -551,10 +557,10 @@ fn running_member_that_does_not_apply_settings_is_reported() {
 fn rollout_continues_when_max_groups_in_parallel_is_lowered() {
     let with = |version: &str, max_parallel: u32| {
         let groups = format!("groups: 4\n    rollout: {{ maxGroupsInParallel: {max_parallel} }}");
-        TWO_BY_TWO.replace("groups: 2", &groups).replace("version: 0.3.0", &format!("version: {version}"))
+        TWO_BY_TWO.replace("groups: 2", &groups).replace(CURRENT, version)
     };
-    let mut world = settled(&with("0.3.0", 2));
-    world.manifest = manifest::load(&with("0.3.1", 2)).unwrap();
+    let mut world = settled(&with(CURRENT, 2));
+    world.manifest = load(&with(LATER, 2)).unwrap();
     let read_only = |world: &World| {
         let masters = (0..4).map(|group| format!("mq-broker-{group}-0"));
         let is_read_only = |master: &String| {
@@ -573,8 +579,8 @@ fn rollout_continues_when_max_groups_in_parallel_is_lowered() {
         reconcile(&mut world, &mut random, false).unwrap();
     }
     assert_eq!(read_only(&world), 2);
-    change(&mut world, &with("0.3.1", 1));
-    assert_eq!(world.cluster.status.version.as_deref(), Some("0.3.1"));
+    change(&mut world, &with(LATER, 1));
+    assert_eq!(world.cluster.status.version.as_deref(), Some(LATER));
 }
 
 /// The model fails if a volume is deleted while no other member has its messages.
@@ -586,7 +592,7 @@ fn volumes_of_members_removed_during_a_stop_are_retained_until_the_master_runs()
     assert_eq!((world.pods.len(), world.claims.len()), (0, 4));
     // No other step is possible while the empty StatefulSet is being deleted.
     world.objects.get_mut(&ObjectRef::new(Kind::StatefulSet, "mq-broker-0")).unwrap().deleting = true;
-    world.manifest = manifest::load(&two.replace("replicasPerGroup: 2", "replicasPerGroup: 1")).unwrap();
+    world.manifest = load(&two.replace("replicasPerGroup: 2", "replicasPerGroup: 1")).unwrap();
     for _ in 0..5 {
         reconcile(&mut world, &mut Random::with_state(13), false).unwrap();
     }
@@ -598,7 +604,7 @@ fn volumes_of_members_removed_during_a_stop_are_retained_until_the_master_runs()
 #[test]
 fn stateful_set_is_deleted_only_after_a_live_check() {
     let mut world = settled(TWO_BY_TWO);
-    world.manifest = manifest::load(&TWO_BY_TWO.replace("groups: 2", "groups: 1")).unwrap();
+    world.manifest = load(&TWO_BY_TWO.replace("groups: 2", "groups: 1")).unwrap();
     let set = ObjectRef::new(Kind::StatefulSet, "mq-broker-1");
     let deletes = |step: &Step| matches!(&step.action, Action::Delete { object, .. } if *object == set);
     let mut seen = 0;
@@ -660,7 +666,7 @@ fn pending_file_system_resize_causes_one_restart() {
 fn a_cluster_stops_without_losing_messages_and_starts_again() {
     let mut world = settled(TWO_BY_TWO);
     let stopped = TWO_BY_TWO.replace("version:", "stopped: true\n  version:");
-    world.manifest = manifest::load(&stopped).unwrap();
+    world.manifest = load(&stopped).unwrap();
     assert_eq!(world.live_plan().status.ready().unwrap().status, "False");
     assert_eq!(reason(&world.live_plan(), "Ready"), "Stopping");
 
@@ -676,7 +682,7 @@ fn a_cluster_stops_without_losing_messages_and_starts_again() {
 #[test]
 fn nothing_is_written_while_a_cluster_is_paused() {
     let mut world = settled(TWO_BY_TWO);
-    world.manifest = manifest::load(&TWO_BY_TWO.replace("version:", "paused: true\n  version:")).unwrap();
+    world.manifest = load(&TWO_BY_TWO.replace("version:", "paused: true\n  version:")).unwrap();
     world.objects.remove(&ObjectRef::new(Kind::Service, "mq-namesrv"));
     let plan = world.live_plan();
     assert_eq!((plan.steps.len(), reason(&plan, "Ready")), (0, "Paused".to_owned()));
@@ -686,7 +692,7 @@ fn nothing_is_written_while_a_cluster_is_paused() {
 #[test]
 fn a_requested_pause_is_current() {
     let mut world = settled(TWO_BY_TWO);
-    world.manifest = manifest::load(&TWO_BY_TWO.replace("version:", "paused: true\n  version:")).unwrap();
+    world.manifest = load(&TWO_BY_TWO.replace("version:", "paused: true\n  version:")).unwrap();
     world.cluster.generation += 1;
     assert_is_current(&world, "Paused");
 }
@@ -705,10 +711,10 @@ fn assert_is_current(world: &World, expected_reason: &str) {
 fn rejected_edit_changes_nothing() {
     let mut world = settled(TWO_BY_TWO);
     for (edit, expected) in [
-        (TWO_BY_TWO.replace("0.3.0", "0.7.0"), "UnsupportedVersionJump"),
+        (TWO_BY_TWO.replace(CURRENT, "9.0.0"), "UnsupportedVersionJump"),
         (TWO_BY_TWO.replace("groups: 2", "groups: 1\n    remove: [7]"), "UnknownGroupIndex"),
     ] {
-        world.manifest = manifest::load(&edit).unwrap();
+        world.manifest = load(&edit).unwrap();
         let plan = world.live_plan();
         assert_eq!((plan.steps.len(), reason(&plan, "SpecAccepted").as_str()), (0, expected));
         assert_eq!(reason(&plan, "Ready"), "InvalidSpec");
@@ -753,8 +759,8 @@ fn lost_volume_blocks_the_member_until_replacement_is_requested() {
 
 #[test]
 fn a_fixed_master_with_a_replaced_store_expects_its_slave_from_version_1() {
-    for (version, slaves) in [("0.3.0", None), ("1.0.0", Some("1"))] {
-        let mut world = settled(&testkit::light::manifest(&TWO_BY_TWO.replace("0.3.0", version)));
+    for (version, slaves) in [("0.3.0", None), (CURRENT, Some("1"))] {
+        let mut world = settled(&TWO_BY_TWO.replace(CURRENT, version));
         lose_volume(&mut world, "mq-broker-0-0");
         run(&mut world, 20);
         request_replacement(&mut world, "mq-broker-0-0");
@@ -767,12 +773,9 @@ fn a_fixed_master_with_a_replaced_store_expects_its_slave_from_version_1() {
 
 #[test]
 fn a_cluster_with_fixed_masters_of_version_1_stops() {
-    let text = TWO_BY_TWO.replace("0.3.0", "1.0.0");
-    let mut world = settled(&testkit::light::manifest(&text));
+    let mut world = settled(TWO_BY_TWO);
 
-    let stopped = text.replace("version: 1.0.0", "stopped: true\n  version: 1.0.0");
-    world.manifest = manifest::load(&testkit::light::manifest(&stopped)).unwrap();
-    settle(&mut world);
+    change(&mut world, &TWO_BY_TWO.replace("version:", "stopped: true\n  version:"));
 
     assert_eq!(world.pods.len(), 0);
 }
@@ -804,7 +807,7 @@ fn replace_policy_applies_to_slaves_but_not_masters() {
 fn a_pod_whose_volume_claim_is_being_deleted_is_not_restarted() {
     let mut world = settled(TWO_BY_TWO);
     world.claims.get_mut("data-mq-broker-0-1").unwrap().deleting = true;
-    world.manifest = manifest::load(&TWO_BY_TWO.replace("version: 0.3.0", "version: 0.3.1")).unwrap();
+    world.manifest = load(&TWO_BY_TWO.replace(CURRENT, LATER)).unwrap();
     world.history.clear();
     run(&mut world, 40);
     assert_eq!(restarts(&world), ["mq-namesrv-0", "mq-namesrv-1", "mq-namesrv-2"]);
@@ -899,11 +902,11 @@ fn volumes_of_a_different_topology_are_adopted_only_on_request() {
     world.claims.insert(master.name.clone(), master);
     world.cluster.annotations.insert(ADOPT.to_owned(), "earlier".to_owned());
     // With fewer groups the messages of one would be left behind.
-    world.manifest = manifest::load(&fewer).unwrap();
+    world.manifest = load(&fewer).unwrap();
     run(&mut world, 5);
     assert_eq!(reason(&world.live_plan(), "SpecAccepted"), "NameCollision");
     assert_eq!(world.objects.len(), 0);
-    world.manifest = manifest::load(&more).unwrap();
+    world.manifest = load(&more).unwrap();
     settle(&mut world);
     assert!(earlier.stores.iter().all(|(claim, store)| world.stores.get(claim) == Some(store)));
 }
@@ -934,7 +937,7 @@ fn failed_expansion_can_be_reduced_but_volumes_cannot_shrink() {
     let twenty = TWO_BY_TWO.replace("10Gi", "20Gi");
     change(&mut world, &twenty);
     world.check_converged().unwrap();
-    world.manifest = manifest::load(TWO_BY_TWO).unwrap();
+    world.manifest = load(TWO_BY_TWO).unwrap();
     let plan = world.live_plan();
     assert_eq!((plan.steps.len(), reason(&plan, "SpecAccepted").as_str()), (0, "ShrinkRefused"));
 }
@@ -971,8 +974,7 @@ fn stuck_cluster_reports_the_root_cause_after_a_minute() {
 #[test]
 fn stalled_rollout_names_the_blocking_pod() {
     let mut world = settled(TWO_BY_TWO);
-    world.manifest =
-        manifest::load(&TWO_BY_TWO.replace("version: 0.3.0", &format!("version: {BAD_VERSION}"))).unwrap();
+    world.manifest = load(&TWO_BY_TWO.replace(CURRENT, BAD_VERSION)).unwrap();
     run(&mut world, 30);
     let ready =
         world.live_plan().status.conditions.into_iter().find(|condition| condition.kind == "Ready").unwrap();
@@ -981,7 +983,7 @@ fn stalled_rollout_names_the_blocking_pod() {
         ("Stuck:ImagePullBackOff", "mq-namesrv-0 does not run: ImagePullBackOff",)
     );
     // A pod that cannot be created has no status that could give a reason.
-    world.manifest = manifest::load(TWO_BY_TWO).unwrap();
+    world.manifest = load(TWO_BY_TWO).unwrap();
     settle(&mut world);
     let mut observed = world.observed(&mut Random::with_state(1), false);
     observed.pods.retain(|pod| pod.name != "mq-broker-1-1");
@@ -1021,18 +1023,18 @@ fn protected_cluster_is_still_reconciled_after_deletion() {
     assert!(plan.waiting.iter().any(|waiting| waiting.blocked && waiting.reason.as_str() == "Deleting"));
     let paused = protected.replace("version:", "paused: true\n  version:");
     world.objects.remove(&service);
-    world.manifest = manifest::load(&paused).unwrap();
+    world.manifest = load(&paused).unwrap();
     assert_eq!(
         (world.live_plan().steps, reason(&world.live_plan(), "Paused")),
         (vec![], "Requested".to_owned())
     );
     // With foreground deletion, Kubernetes deletes the child resources and would delete recreated ones too.
-    world.manifest = manifest::load(&protected).unwrap();
+    world.manifest = load(&protected).unwrap();
     assert_ne!(world.live_plan().steps, []);
     world.cluster.finalizers.insert("foregroundDeletion".to_owned());
     assert_eq!(world.live_plan().steps, []);
     world.cluster.finalizers.remove("foregroundDeletion");
-    world.manifest = manifest::load(TWO_BY_TWO).unwrap();
+    world.manifest = load(TWO_BY_TWO).unwrap();
     run(&mut world, 20);
     assert_eq!(world.history.last().map(String::as_str), Some("RemoveFinalizer"));
 }
@@ -1041,7 +1043,7 @@ fn protected_cluster_is_still_reconciled_after_deletion() {
 fn paused_cluster_can_be_deleted() {
     let paused = TWO_BY_TWO.replace("version:", "paused: true\n  version:");
     let mut world = settled(TWO_BY_TWO);
-    world.manifest = manifest::load(&paused).unwrap();
+    world.manifest = load(&paused).unwrap();
     world.cluster.deleting = true;
     let plan = world.live_plan();
     assert_eq!((reason(&plan, "Ready"), reason(&plan, "Paused")), ("Deleting".to_owned(), String::new()));
@@ -1075,8 +1077,13 @@ fn finalizer_is_removed_only_after_a_live_check() {
     );
 }
 
+/// Reads a manifest with fixed masters, because this model has no controllers.
+fn load(text: &str) -> Result<manifest::Validated, manifest::Problems> {
+    manifest::load(&testkit::light::manifest(text))
+}
+
 fn new(manifest: &str) -> World {
-    World::new(manifest::load(manifest).unwrap(), false)
+    World::new(load(manifest).unwrap(), false)
 }
 
 #[test]
@@ -1112,8 +1119,8 @@ fn a_cluster_with_full_disks_is_upgraded_and_its_volumes_grow() {
     let mut world = settled(TWO_BY_TWO);
     world.disk_used_percent = Some(92);
 
-    change(&mut world, &TWO_BY_TWO.replace("0.3.0", "0.3.1").replace("10Gi", "20Gi"));
-    assert_eq!((restarts(&world).len(), world.cluster.status.version.as_deref()), (7, Some("0.3.1")));
+    change(&mut world, &TWO_BY_TWO.replace(CURRENT, LATER).replace("10Gi", "20Gi"));
+    assert_eq!((restarts(&world).len(), world.cluster.status.version.as_deref()), (7, Some(LATER)));
     assert!(world.claims.values().all(|claim| claim.requested == "20Gi"));
 
     world.disk_used_percent = Some(46);
@@ -1150,7 +1157,7 @@ fn unresponsive_member_is_unknown_and_not_out_of_sync() {
         "False ReplicaOutOfSync"
     );
     world.pods.get_mut("mq-broker-0-1").unwrap().ready = true;
-    world.manifest = manifest::load(&sync.replace("groups: 2", "groups: 1")).unwrap();
+    world.manifest = load(&sync.replace("groups: 2", "groups: 1")).unwrap();
     run(&mut world, 1);
     assert_eq!(
         condition_of(&cut_off_from(&world, &["broker-1-0"], false), "ScaleIn"),
@@ -1184,7 +1191,7 @@ fn rejected_manifest_changes_only_the_conditions() {
     let mut world = settled(TWO_BY_TWO);
     let before = world.cluster.status.clone();
     let bad = TWO_BY_TWO.replace("storage:", "config: { brokerID: \"7\", listenPort: \"1\" }\n    storage:");
-    let problems = manifest::load(&bad).unwrap_err();
+    let problems = load(&bad).unwrap_err();
     world.cluster.generation += 1;
     let status =
         planner::rejected_status(&problems, &world.observed(&mut Random::with_state(1), false), world.now);
@@ -1193,11 +1200,11 @@ fn rejected_manifest_changes_only_the_conditions() {
     assert_eq!(condition_of(&status, "Ready"), "False InvalidSpec");
     assert_eq!(condition_of(&status, "Available"), "True AllGroupsWritable");
     assert_eq!((status.observed_generation, &status.brokers), (Some(2), &before.brokers));
-    let unknown = manifest::load(&bad.replace(", listenPort: \"1\"", "")).unwrap_err();
+    let unknown = load(&bad.replace(", listenPort: \"1\"", "")).unwrap_err();
     let again =
         planner::rejected_status(&unknown, &world.observed(&mut Random::with_state(1), false), world.now);
     assert_eq!(condition_of(&again, "SpecAccepted"), "False UnknownConfigKey");
-    let forbidden = manifest::load(&bad.replace("brokerID: \"7\", ", "")).unwrap_err();
+    let forbidden = load(&bad.replace("brokerID: \"7\", ", "")).unwrap_err();
     let again =
         planner::rejected_status(&forbidden, &world.observed(&mut Random::with_state(1), false), world.now);
     assert_eq!(condition_of(&again, "SpecAccepted"), "False ForbiddenConfigKey");
@@ -1232,7 +1239,7 @@ fn settled(manifest: &str) -> World {
 }
 
 fn change(world: &mut World, manifest: &str) {
-    world.manifest = manifest::load(manifest).unwrap();
+    world.manifest = load(manifest).unwrap();
     world.cluster.generation += 1;
     world.history.clear();
     settle(world);
@@ -1268,10 +1275,8 @@ fn reason(plan: &Plan, kind: &str) -> String {
 #[test]
 fn draining_group_is_upgraded_with_the_others() {
     let mut world = settled(TWO_BY_TWO);
-    let edited = TWO_BY_TWO
-        .replace("groups: 2", "groups: 1\n    remove: [0]")
-        .replace("version: 0.3.0", "version: 0.3.1");
-    world.manifest = manifest::load(&edited).unwrap();
+    let edited = TWO_BY_TWO.replace("groups: 2", "groups: 1\n    remove: [0]").replace(CURRENT, LATER);
+    world.manifest = load(&edited).unwrap();
     world.history.clear();
     let mut random = Random::with_state(13);
     for _ in 0..80 {
@@ -1281,7 +1286,7 @@ fn draining_group_is_upgraded_with_the_others() {
     }
     let brokers = world.pods.values().filter(|pod| pod.name.contains("-broker-"));
     let images: Vec<&str> = brokers.map(|pod| pod.image.as_str()).collect();
-    assert_eq!((images.len(), images.iter().all(|image| image.ends_with("0.3.1"))), (4, true), "{images:?}");
+    assert_eq!((images.len(), images.iter().all(|image| image.ends_with(LATER))), (4, true), "{images:?}");
     assert_eq!(world.cluster.status.brokers.group_statuses[0].state, GroupState::Draining);
 }
 
@@ -1290,11 +1295,11 @@ fn slave_required_for_acks_restarts_only_while_its_group_is_read_only() {
     let sync = TWO_BY_TWO.replace("groups: 2", "groups: 2\n    replication: { mode: Sync }");
     let restarts_of = |before: &str| {
         let mut world = settled(before);
-        world.manifest = manifest::load(&before.replace("version: 0.3.0", "version: 0.3.1")).unwrap();
+        world.manifest = load(&before.replace(CURRENT, LATER)).unwrap();
         world.history.clear();
         let mut random = Random::with_state(11);
         let mut sent_to = Vec::new();
-        while world.cluster.status.version.as_deref() != Some("0.3.1") {
+        while world.cluster.status.version.as_deref() != Some(LATER) {
             world.tick(&mut random, false);
             let before = restarts(&world).len();
             reconcile(&mut world, &mut random, false).unwrap();
@@ -1382,7 +1387,7 @@ fn pending_load_balancer_is_reported_as_blocked_only_after_a_grace_period() {
     let mut world = settled(TWO_BY_TWO);
     let balanced = "  listeners:\n    - { name: internal, type: PodService, port: 10911 }\n    - { name: out, type: LoadBalancer, \
                     port: 20911 }\n  brokers:";
-    world.manifest = manifest::load(&TWO_BY_TWO.replace("  brokers:", balanced)).unwrap();
+    world.manifest = load(&TWO_BY_TWO.replace("  brokers:", balanced)).unwrap();
     run(&mut world, 15);
     let waits = |world: &World| {
         let waits = world.live_plan().waiting.into_iter();
@@ -1427,7 +1432,7 @@ fn listener_peers_that_restrict_only_name_servers_are_reported() {
              port: 20911, networkPolicyPeers: [{{ ipBlock: {{ cidr: 203.0.113.0/24 }} }}] }}\n  brokers:"
         );
         let manifest = TWO_BY_TWO.replace("  brokers:", &two);
-        planner::plan(&manifest::load(&manifest).unwrap(), &observed, world.now)
+        planner::plan(&load(&manifest).unwrap(), &observed, world.now)
     };
     let plan = listeners("");
     assert_eq!(condition_of(&plan.status, "SpecAccepted"), "True FieldIgnored");

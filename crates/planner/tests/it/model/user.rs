@@ -7,8 +7,17 @@ use planner::object::Kind;
 use serde_json::{Value, json};
 
 use crate::model::Random;
-use crate::model::kubernetes::{BAD_VERSION, ExternalEdit, World};
+use crate::model::kubernetes::{ExternalEdit, World};
 use crate::model::operator::{WINDOW, WINDOW_MINUTES};
+
+/// The patch releases of one minor version, among which a user chooses.
+#[derive(Clone, Copy)]
+pub struct Releases {
+    pub first: &'static str,
+    pub later: &'static str,
+    /// Its image cannot be pulled.
+    pub bad: &'static str,
+}
 
 /// The manifest fields that the user edits.
 #[derive(Debug)]
@@ -38,14 +47,15 @@ struct Spec {
 /// The owner of a cluster, and the changes that must be undone at the end of a run.
 pub struct User {
     spec: Spec,
+    releases: Releases,
     /// Claims whose volumes were swapped.
     swapped: Vec<[String; 2]>,
 }
 
 impl User {
-    pub fn new(random: &mut Random) -> User {
+    pub fn new(releases: Releases, random: &mut Random) -> User {
         let spec = Spec {
-            version: "0.3.0",
+            version: releases.first,
             name_servers: 1 + random.below(3),
             groups: 1 + random.below(3),
             replicas: 1 + random.below(3),
@@ -65,7 +75,7 @@ impl User {
             protection: false,
             deletion: if random.one_in(2) { "Delete" } else { "Retain" },
         };
-        User { spec, swapped: Vec::new() }
+        User { spec, releases, swapped: Vec::new() }
     }
 
     pub fn manifest(&self) -> Validated {
@@ -123,7 +133,7 @@ spec:
             spec.groups_in_parallel,
             spec.pause_between,
         );
-        manifest::load(&text).unwrap()
+        manifest::load(&testkit::light::manifest(&text)).unwrap()
     }
 
     /// Performs random actions, each with a small probability.
@@ -162,10 +172,11 @@ spec:
     }
 
     fn edit(&mut self, world: &mut World, random: &mut Random) {
+        let Releases { first, later, bad } = self.releases;
         let spec = &mut self.spec;
         let groups = world.cluster.status.brokers.group_statuses.iter().map(|group| group.index);
         match random.below(19) {
-            0 => spec.version = ["0.3.0", "0.3.1", BAD_VERSION][random.below(3) as usize],
+            0 => spec.version = [first, later, bad][random.below(3) as usize],
             1 => spec.name_servers = 1 + random.below(3),
             2..=4 => spec.groups = 1 + random.below(4),
             5 => spec.replicas = 1 + random.below(3),
@@ -299,8 +310,8 @@ spec:
         }
         let spec = &mut self.spec;
         (spec.stopped, spec.paused, spec.protection) = (false, false, false);
-        if spec.version == BAD_VERSION {
-            spec.version = "0.3.1";
+        if spec.version == self.releases.bad {
+            spec.version = self.releases.later;
         }
         if spec.policy == "Refuse" {
             spec.policy = "Drain";

@@ -6,9 +6,9 @@ use planner::object::Kind;
 use planner::observed::{Observed, OperatorSettings};
 use planner::plan;
 use planner::step::Plan;
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::{manifest, now};
+use super::now;
 
 const OLD: &str = "0.2.9";
 const RUNS_OLD: &str = "the cluster runs version 0.2.9, and this operator supports 0.3.0 and later; upgrade the running \
@@ -16,6 +16,11 @@ const RUNS_OLD: &str = "the cluster runs version 0.2.9, and this operator suppor
                         status.version shows it, and then upgrade the operator";
 const ASKS_FOR_OLD: &str =
     "spec.version: \"0.2.9\": the operator supports 0.3.0 and later; set it to 0.3.0 or later";
+
+/// Returns a manifest of the oldest supported version, unless the fields name another.
+fn manifest(fields: &[(&str, Value)]) -> manifest::Validated {
+    super::manifest(&[&[("version", json!("0.3.0"))], fields].concat())
+}
 
 /// Returns a cluster that has lost its Services, so that any reconcile has steps.
 fn damaged() -> Observed {

@@ -131,7 +131,7 @@ fn scale_out_restarts_no_relay_and_uses_them_from_the_start() {
 fn required_tls_selects_the_port_that_leads_to_the_secure_port() {
     let listeners =
         json!([{ "name": "internal", "type": "NodeLocal", "port": 10911, "tls": { "mode": "Required" } }]);
-    let fields = [("version", json!("0.3.0")), ("tls", json!({})), ("listeners", listeners)];
+    let fields = [("tls", json!({})), ("listeners", listeners)];
     let observed = settled(&manifest(&fields), &OperatorSettings::default(), now());
 
     assert_eq!(

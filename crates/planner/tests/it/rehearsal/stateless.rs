@@ -8,6 +8,7 @@ use planner::plan;
 use serde_json::{Value, json};
 
 use super::{assert_is_ready, change, manifest, now, restarts};
+use crate::versions::CURRENT;
 
 fn with(more: &[(&'static str, Value)]) -> Vec<(&'static str, Value)> {
     let proxy = json!({ "enabled": true, "resources": { "requests": { "cpu": "1" } } });
@@ -177,10 +178,15 @@ fn the_console_mounts_neither_users_nor_the_servers_key() {
 #[test]
 fn gateway_without_a_usable_login_is_reported() {
     let acl = ("acl", json!({ "enabled": true, "superUserSecretRef": { "name": "admin" } }));
-    for allowed in [false, true] {
+    // From 1.0, a cluster always has certificates.
+    for (version, allowed, expected) in
+        [("0.3.0", false, true), ("0.3.0", true, false), (CURRENT, false, false)]
+    {
         let gateway =
             ("gateway", json!({ "enabled": true, "config": { "allowPlainPasswords": allowed.to_string() } }));
-        let reported = json!(running(&[acl.clone(), gateway]).cluster.status.conditions).to_string();
-        assert_eq!(reported.contains("no client can log in at the gateway"), !allowed, "{reported}");
+        let reported =
+            json!(running(&[("version", json!(version)), acl.clone(), gateway]).cluster.status.conditions)
+                .to_string();
+        assert_eq!(reported.contains("no client can log in at the gateway"), expected, "{reported}");
     }
 }

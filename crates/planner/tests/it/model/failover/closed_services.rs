@@ -27,7 +27,7 @@ fn lost() -> Scenario {
     static LOST: LazyLock<Scenario> = LazyLock::new(|| {
         let mut scenario = Scenario::not_created();
         scenario.spec["nameServers"]["replicas"] = json!(2);
-        scenario.spec["brokers"] = json!({ "groups": 2, "storage": { "size": "10Gi" } });
+        scenario.spec["brokers"] = json!({ "groups": 2, "replicasPerGroup": 2, "replication": { "mode": "Async" }, "storage": { "size": "10Gi" } });
         scenario.spec["networkPolicy"] = json!({ "enabled": true });
         scenario.spec["listeners"] = json!([
             { "name": "internal", "type": "PodService", "port": 10911 },

@@ -173,7 +173,7 @@ fn brokers_learn_the_redirects_of_a_rolling_restart_even_if_it_waits_for_their_s
         scenario.spec["brokers"]["groups"] = json!(groups);
         scenario.spec["brokers"]["replication"]["minInSyncReplicas"] = json!(min_in_sync);
         scenario.converge();
-        scenario.spec["version"] = json!("0.3.1");
+        scenario.spec["version"] = json!(crate::versions::LATER);
         scenario.converge();
 
         let live = &scenario.observed.objects[&ObjectRef::new(Kind::ConfigMap, "mq-broker-0-live")];
