@@ -240,8 +240,10 @@ impl Poll {
             return Err(super::master_only_error());
         }
         // Checked last, because retention may have deleted a segment meanwhile.
-        let from = from.max(store.begin());
-        Ok(ReadResult::Records { from, next: next.max(from), records: records.into() })
+        let first = from.max(store.begin());
+        // The gateway reports a later start as a loss. What such a store has deleted was not for any session.
+        let from = if store.keeps_unread() { from } else { first };
+        Ok(ReadResult::Records { from, next: next.max(first), records: records.into() })
     }
 
     /// Takes the lock of the state before that of the list, as an append does.
