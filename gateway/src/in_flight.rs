@@ -100,7 +100,10 @@ impl InFlightGuard {
                     }
                 }
             };
-            if let Err(error) = Box::pin(report_outcome(&gateway, &in_flight, outcome, failures)).await {
+            let holder = holder.as_ref().map(Holder::name);
+            if let Err(error) =
+                Box::pin(report_outcome(&gateway, &in_flight, holder, outcome, failures)).await
+            {
                 gateway.unconfirmed.fetch_add(1, Relaxed);
                 debug!(
                     group = in_flight.group,
@@ -140,6 +143,7 @@ impl Drop for InFlightGuard {
 async fn report_outcome(
     gateway: &Gateway,
     in_flight: &InFlightMessage,
+    holder: Option<u32>,
     outcome: Outcome,
     Failures { count, retry_at }: Failures,
 ) -> Result<()> {
@@ -147,7 +151,7 @@ async fn report_outcome(
     match (outcome, retry_at) {
         (Outcome::Accepted, _) => in_flight.ack(cluster, deadline).await,
         (Outcome::Rejected, _) => in_flight.dead_letter(cluster, &Throttle::default(), deadline).await,
-        (_, None) => in_flight.change_invisible_time(cluster, 1, true, deadline).await.map(drop),
+        (_, None) => in_flight.release_as(holder, cluster, deadline).await,
         (_, Some(at)) => {
             let delay = at.saturating_duration_since(std::time::Instant::now());
             in_flight.fail(cluster, delay, count, deadline).await

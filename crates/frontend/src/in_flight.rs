@@ -90,17 +90,32 @@ impl InFlightMessage {
         holder: Option<u32>,
         deadline: Instant,
     ) -> Result<()> {
-        let holder = holder.map(|holder| holder.to_string());
-        let fields = Vec::from_iter(
-            holder.as_deref().map(|holder| ("holder", holder)).into_iter().chain([("renew", "true")]),
-        );
-        self.receipt = self.change(cluster, time.as_millis() as i64, &fields, deadline).await?;
+        self.receipt = self.change_as(holder, cluster, time.as_millis() as i64, "renew", deadline).await?;
         Ok(())
+    }
+
+    /// Returns a message that no application has seen. With a holder, Gantry's brokers deliver it before any newer one.
+    pub async fn release_as(&self, holder: Option<u32>, cluster: &Cluster, deadline: Instant) -> Result<()> {
+        self.change_as(holder, cluster, 1, "suspend", deadline).await.map(drop)
+    }
+
+    async fn change_as(
+        &self,
+        holder: Option<u32>,
+        cluster: &Cluster,
+        invisible_ms: i64,
+        flag: &str,
+        deadline: Instant,
+    ) -> Result<OwnedReceipt> {
+        let holder = holder.map(|holder| holder.to_string());
+        let named = holder.as_deref().map(|holder| ("holder", holder));
+        let fields = Vec::from_iter(named.into_iter().chain([(flag, "true")]));
+        self.change(cluster, invisible_ms, &fields, deadline).await
     }
 
     /// Makes the message visible to the group again. On failure, it is redelivered when its invisible time ends.
     pub async fn release(&self, cluster: &Cluster) {
-        let _ = self.change_invisible_time(cluster, 1, true, Instant::now() + CALL_TIMEOUT).await;
+        let _ = self.release_as(None, cluster, Instant::now() + CALL_TIMEOUT).await;
     }
 
     /// Moves the message to the dead letter queue. Acknowledges it only after the dead letter is stored. The message

@@ -92,6 +92,10 @@ pub fn change(
     let changed = slot.queue_state.change(offset, handle.popped_ms, now_ms, to);
     let inflight = changed.map_err(|_| not_in_flight(r))?;
     slot.due_ms = slot.due_ms.min(inflight.until_ms);
+    // No application has seen it, and in the retry topic it would lose its position.
+    if let Some(holder) = extensions.holder.filter(|_| to.suspend) {
+        slot.queue_state.mark_grouped(holder, offset);
+    }
 
     let invisible_time = inflight.until_ms - inflight.popped_ms;
     let reply = ChangeInvisibleTimeReply {

@@ -42,7 +42,8 @@ pub struct InFlight {
     /// Whether an orderly pop got it.
     #[serde(rename = "o", skip_serializing_if = "is_default")]
     pub orderly: bool,
-    /// The holder that has it, if it has a message group. `orderly` is then set too, so it is redelivered in place.
+    /// The holder that has it, if it has a message group or was released. `orderly` is then set too, so it is redelivered
+    /// in place.
     #[serde(rename = "h", skip_serializing_if = "is_default")]
     pub holder: Option<u32>,
     /// Whether its consumer has changed the invisible time.
@@ -239,7 +240,7 @@ impl QueueState {
         offsets.iter().map(inflight).collect()
     }
 
-    /// Reserves the queue for `holder` while the message at `offset`, which it has just popped, is invisible.
+    /// Reserves the queue for `holder` while the message at `offset`, which it has just popped or released, is invisible.
     pub fn mark_grouped(&mut self, holder: u32, offset: u64) {
         if let Some(inflight) = self.unacked.get(&offset).copied() {
             self.set(offset, Some(InFlight { orderly: true, holder: Some(holder), ..inflight }));

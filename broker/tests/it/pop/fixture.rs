@@ -207,6 +207,13 @@ impl Fixture {
         Some(Delivery { handle: handle.to_string(), ..got.clone() })
     }
 
+    /// Returns a message as a gateway does when its JMS consumer closes.
+    pub fn release(&self, got: &Delivery, holder: u32) {
+        let to = ChangeInvisibleTime { invisible_time: 1, suspend: true, renew: false };
+        let extensions = ack::Extensions { holder: Some(holder), failures: None };
+        ack::change(&self.broker.pop_context, &got.request(), &to, extensions, self.now).unwrap();
+    }
+
     /// Returns when the message becomes visible.
     pub fn renew(&self, got: &Delivery, invisible_time: i64) -> Option<i64> {
         let to = ChangeInvisibleTime { invisible_time, suspend: false, renew: true };

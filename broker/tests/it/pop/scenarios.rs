@@ -31,6 +31,25 @@ fn unacknowledged_message_is_dead_lettered_and_a_suspended_delivery_does_not_cou
 }
 
 #[test]
+fn messages_that_a_gateway_releases_come_before_newer_ones() {
+    let mut fixture = Fixture::new(&[]);
+    fixture.fill(0..6);
+    let of = |holder: &'static str| PopMessage {
+        max_msg_nums: 2,
+        attempt_id: Some(holder.into()),
+        ..request("G")
+    };
+    let prefetched = [fixture.pop(&of("holder:1")), fixture.pop(&of("holder:1"))].concat();
+    prefetched.iter().rev().for_each(|message| fixture.release(message, 1));
+    fixture.advance(2);
+
+    // They no longer reserve their queue once they are delivered again.
+    let popped = ["holder:2", "holder:3", "holder:2"].map(|holder| fixture.pop_ids(&of(holder)));
+    assert_eq!(popped.concat(), Vec::from_iter((0..6).map(|id| (id, 0))));
+    assert!(fixture.broker.store.queue("%RETRY%G_T", 0).is_none_or(|queue| queue.next() == 0));
+}
+
+#[test]
 fn a_message_has_one_retry_wherever_the_log_of_the_next_master_ends() {
     let mut fixture = Fixture::new(&[]);
     fixture.fill(0..3);

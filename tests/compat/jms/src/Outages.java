@@ -108,8 +108,7 @@ public class Outages extends Checks {
             until("the idle subscription to reach the broker group", () -> ask("automatic subscribed jms-durable-freeze-here%%away " + group).equals("true"));
         }
         Set<String> after = sendUntilStoredIn(group, "after");
-        JMSConsumer away = here.createSharedDurableConsumer(topic, "away");
-        backlogs.put(away, during);
+        backlogs.put(here.createSharedDurableConsumer(topic, "away"), during);
         for (var one : backlogs.entrySet()) {
             Set<String> expected = new HashSet<>(one.getValue());
             expected.addAll(after);
@@ -118,9 +117,7 @@ public class Outages extends Checks {
             rest.removeAll(refused);
             equal(expected, Set.copyOf(rest));
 
-            // What is fetched for a consumer while it closes returns through the retry topic, and loses its position.
-            if (one.getKey() == away) continue;
-            List<String> got = received.get(one.getKey());
+            List<String> got = received.getOrDefault(one.getKey(), new ArrayList<>());
             got.addAll(rest);
             for (int i = 0; i < PRODUCERS; i++) equal(ofProducer(i, sent.stream().filter(got::contains).toList()), ofProducer(i, got));
         }
