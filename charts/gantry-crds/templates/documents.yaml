@@ -140,7 +140,7 @@ spec:
                 - Delete
                 type: string
               retention:
-                description: "How long consumers can read the topic's messages from the cluster's archive, a duration of whole hours or days. Messages are always kept for `fileReservedTime`. Default: the cluster's `archive.retention`."
+                description: "How long consumers can read the topic's messages, a duration of whole hours or days. Unread ones expire too. Messages are always kept for `fileReservedTime`, and more needs an archive. Default: the cluster's `archive.retention`."
                 maxLength: 32
                 pattern: ^([0-9]+(ms|s|m|h|d))+$
                 type: string

@@ -1854,7 +1854,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: 7def741a3c938689
+    gantry.rs/intent-hash: 1d672eb8105f0094
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: orders
@@ -1968,9 +1968,11 @@ spec:
     - alert: GantryLogHeld
       annotations:
         description: >-
-          The message names the consumer group. Start its consumers. If it does not need
-          these messages, run `gantry group skip GROUP`. If it is unused, run `gantry group
-          delete GROUP`. `gantry disks` shows how much time is left.
+          The message names the reader and the commands. Start a consumer group's
+          consumers. If it does not need these messages, run `gantry group skip GROUP`. If it is
+          unused, run `gantry group delete GROUP`. If a topic needs no consumer group, run
+          `gantry topic create TOPIC --retention DURATION`. Connect an MQTT client, or run
+          `gantry mqtt session delete CLIENT_ID`. `gantry disks` shows how much time is left.
         runbook: docs/troubleshooting.md#logheld
         runbook_url: docs/troubleshooting.md#logheld
         summary: >-
