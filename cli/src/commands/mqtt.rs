@@ -10,6 +10,7 @@ use crate::expected::unregistered_groups;
 use crate::output::{self, Format};
 use crate::target;
 
+mod prune;
 mod retained;
 mod sessions;
 

@@ -71,6 +71,25 @@ fn a_session_lasts_as_long_as_its_client_asks_unless_the_settings_have_a_maximum
 }
 
 #[test]
+fn pruning_deletes_only_the_sessions_that_have_been_offline_for_that_long() {
+    let fixture = Fixture::start(&[]);
+    let _connected = Client::resume(fixture.gateway.mqtt, persistent("connected"));
+    for client_id in ["first", "second"] {
+        Client::resume(fixture.gateway.mqtt, persistent(client_id)).0.disconnect();
+    }
+    testkit::wait::until("both to be offline", || {
+        fixture.gantry("mqtt sessions").matches("offline").count() == 2
+    });
+
+    assert_eq!(fixture.gantry("mqtt session prune --offline-for 30d").trim(), "0 MQTT sessions deleted");
+    assert_eq!(
+        fixture.gantry("mqtt session prune --offline-for 1ms --yes").trim(),
+        "2 MQTT sessions deleted"
+    );
+    assert_eq!(fixture.gantry("mqtt sessions -o json").lines().count(), 1);
+}
+
+#[test]
 fn unfinished_exchanges_continue_with_their_packet_ids_after_the_gateway_is_killed() {
     let fixture = Fixture::pair(&[]);
     let mut sender = Client::resume(fixture.gateway.mqtt, persistent("sender")).0;

@@ -1,5 +1,7 @@
 //! `gantry mqtt sessions` and `gantry mqtt session`.
 
+use std::time::Duration;
+
 use admin::format::{self, count};
 use admin::mqtt::{Home, session_expires_ms, session_json, state_json};
 use anyhow::{Context, bail, ensure};
@@ -46,6 +48,15 @@ pub enum Command {
     Delete {
         #[command(flatten)]
         selection: Selection,
+        #[command(flatten)]
+        confirm: Confirm,
+    },
+    /// Deletes the sessions whose clients have been offline for some time, with their undelivered messages
+    #[command(after_help = "Examples:\n  gantry mqtt session prune --offline-for 30d")]
+    Prune {
+        /// How long a client must have been offline, such as 36h or 30d
+        #[arg(long, value_name = "DURATION", value_parser = time::duration)]
+        offline_for: Duration,
         #[command(flatten)]
         confirm: Confirm,
     },
@@ -96,6 +107,9 @@ pub async fn run(home: &Home, command: &Command, format: Format) -> anyhow::Resu
         Command::Describe(selection) => describe(home, &find(home, selection).await?, format).await,
         Command::Delete { selection, confirm } => {
             delete(home, &find(home, selection).await?, *confirm, format).await
+        }
+        Command::Prune { offline_for, confirm } => {
+            super::prune::run(home, *offline_for, *confirm, format).await
         }
     }
 }

@@ -25,8 +25,8 @@ impl Translate for Holder {
                  或删除（gantry dead-letters delete {group}）这些死信"
             ),
             Holder::MqttSession(session) => format!(
-                "客户端 {session} 的 MQTT 会话尚未接收最早的消息：请连接该客户端，或删除该会话（{}）；\
-                 如需让以后的会话过期，请设置网关的 mqttMaxSessionExpiryMillis",
+                "客户端 {session} 的 MQTT 会话尚未接收最早的消息：请连接该客户端、删除该会话（{}），\
+                 或删除所有长期离线的会话（gantry mqtt session prune --offline-for DURATION）",
                 session.delete_command()
             ),
             Holder::OwnOffsets { group, topic } => {

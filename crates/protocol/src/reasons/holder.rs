@@ -109,7 +109,7 @@ impl fmt::Display for Holder {
             Holder::MqttSession(session) => write!(
                 f,
                 "the MQTT session of client {session} has not read the oldest messages: connect that client, or \
-                 delete the session ({}); to let future sessions expire, set the gateway's mqttMaxSessionExpiryMillis",
+                 delete the session ({}) or all old ones (gantry mqtt session prune --offline-for DURATION)",
                 session.delete_command()
             ),
             Holder::OwnOffsets { group, topic } => write!(
