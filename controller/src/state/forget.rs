@@ -27,7 +27,10 @@ pub(super) fn member(
         );
     }
     if group.state.master.as_ref().is_some_and(|master| master.member == member) {
-        return invalid("is the elected master; switch over, or wait until another one is elected");
+        return invalid(
+            "is the elected master; switch over, or wait until another one is elected. If the election waits for this \
+             member's log, run an unclean election of the other member that was in sync",
+        );
     }
 
     group.members.remove(&member);

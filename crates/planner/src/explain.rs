@@ -382,8 +382,8 @@ const ACTION_OVERRIDES: [(&str, &str); 9] = [
     (
         "GroupWithoutMaster",
         "Fix what keeps the master's pod from running. In modes `Async` and `Sync` there is no failover; the master \
-         restarts with its own volume. In mode `Controller`, restore a replica that was in sync; if all of those are \
-         lost, see docs/operate/failover.md#unclean-election.",
+         restarts with its own volume. In mode `Controller`, restore the replica that the election waits for; \
+         if it is lost, see docs/operate/failover.md#unclean-election.",
     ),
     (
         "MemberNotReady",
@@ -581,8 +581,8 @@ StatefulSet mq-broker-0 NoPriorityClass
 Available=False GroupWithoutMaster
   means: A broker group rejects sends, because its master is not ready. Slaves that are ready keep serving consumers.
   do:    Fix what keeps the master's pod from running. In modes `Async` and `Sync` there is no failover; the \
-             master restarts with its own volume. In mode `Controller`, restore a replica that was in sync; if all of \
-             those are lost, see docs/operate/failover.md#unclean-election.
+             master restarts with its own volume. In mode `Controller`, restore the replica that the election waits for; \
+             if it is lost, see docs/operate/failover.md#unclean-election.
   more:  docs/troubleshooting.md#groupwithoutmaster
 ";
         assert_eq!(text(&explanation), expected);

@@ -593,7 +593,7 @@ pub const MANUAL: &[Reason] = &[
         "A broker group rejects sends, because its master is not ready. Slaves that are ready keep serving consumers.",
         "`gantry explain NAME` says why the master's pod does not run: most often its image, its volume, its node, or \
          its store. In modes `Async` and `Sync` there is no failover; the master restarts with its own volume. In mode \
-         `Controller`, restore a replica that was in sync; if all of those are lost, see \
+         `Controller`, restore the replica that the election waits for; if it is lost, see \
          docs/operate/failover.md#unclean-election.",
     ),
     entry(

@@ -138,7 +138,9 @@ fn an_ordinary_topic_keeps_its_keys_in_a_scale_out_after_its_orderly_consumer_ha
 
 #[test]
 fn a_placed_topic_gets_no_write_queues_elsewhere_and_holds_back_a_scale_in() {
-    let placed = |groups, on| with_topic(groups, &format!("placement: {{ type: Groups, groups: [{on}] }}"));
+    let placed = |groups, on| {
+        with_topic(groups, &format!("ordered: false, placement: {{ type: Groups, groups: [{on}] }}"))
+    };
     let mut cluster = Cluster::from_manifest(&placed(2, 1));
 
     // The new broker group stays read-only, so the topic's resource cannot correct what it has copied.

@@ -87,11 +87,10 @@ fn describe(LateReader { reader, offline_for }: &LateReader) -> String {
             "persistent MQTT sessions have unread messages (connect or delete them)".to_owned()
         }
         ReaderId::OpenTransactions => "open transactions must be committed or rolled back".to_owned(),
-        ReaderId::FirstOfTopic(_) => {
-            "no consumer group has read its messages (consume them, or set scaleIn.idleGroups to Drop and \
-             scaleIn.ignoreIdleGroupsAfter)"
-                .to_owned()
-        }
+        ReaderId::FirstOfTopic(topic) => format!(
+            "no consumer group has read its messages (consume them, run gantry topic create {topic} --ordered=false if \
+             it needs no order, or set scaleIn.idleGroups to Drop and scaleIn.ignoreIdleGroupsAfter)"
+        ),
         ReaderId::Group { .. } | ReaderId::MqttShare { .. } if offline_for.is_some() => format!(
             "consumer group {reader} has unread messages and no consumers (start one, or delete the consumer group)"
         ),

@@ -1854,7 +1854,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: 1d672eb8105f0094
+    gantry.rs/intent-hash: fc47a98b3970b77c
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: orders
@@ -2259,7 +2259,7 @@ spec:
         severity: critical
     - alert: GantryGroupNotWritable
       annotations:
-        description: "`gantry explain orders` says why the master's pod does not run: most often its image, its volume, its node, or its store. In modes `Async` and `Sync` there is no failover; the master restarts with its own volume. In mode `Controller`, restore a replica that was in sync; if all of those are lost, see docs/operate/failover.md#unclean-election."
+        description: "`gantry explain orders` says why the master's pod does not run: most often its image, its volume, its node, or its store. In modes `Async` and `Sync` there is no failover; the master restarts with its own volume. In mode `Controller`, restore the replica that the election waits for; if it is lost, see docs/operate/failover.md#unclean-election."
         runbook: docs/troubleshooting.md#groupwithoutmaster
         runbook_url: docs/troubleshooting.md#groupwithoutmaster
         summary: "{{ $labels.group }} has no master that can acknowledge; see kubectl gantry explain"

@@ -3325,7 +3325,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: dd05396d815163db
+    gantry.rs/intent-hash: ab552c26df2b8197
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: orders
@@ -3727,7 +3727,7 @@ spec:
         severity: critical
     - alert: GantryGroupNotWritable
       annotations:
-        description: "`gantry explain orders` says why the master's pod does not run: most often its image, its volume, its node, or its store. In modes `Async` and `Sync` there is no failover; the master restarts with its own volume. In mode `Controller`, restore a replica that was in sync; if all of those are lost, see docs/operate/failover.md#unclean-election."
+        description: "`gantry explain orders` says why the master's pod does not run: most often its image, its volume, its node, or its store. In modes `Async` and `Sync` there is no failover; the master restarts with its own volume. In mode `Controller`, restore the replica that the election waits for; if it is lost, see docs/operate/failover.md#unclean-election."
         runbook: docs/troubleshooting.md#groupwithoutmaster
         runbook_url: docs/troubleshooting.md#groupwithoutmaster
         summary: "{{ $labels.group }} has no master that can acknowledge; see kubectl gantry explain"

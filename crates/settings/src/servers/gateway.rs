@@ -8,7 +8,8 @@ table! {
 
     /// Timeout of the TLS handshake, and separately of the login.
     handshakeTimeoutMillis: Millis(100..=600_000) = 10_000, Restart;
-    /// How long a send waits for a master. After that, an MQTT publisher is disconnected without a PUBACK.
+    /// How long a send waits for a master. After that, a JMS send fails, and an MQTT publisher is disconnected without
+    /// a PUBACK.
     sendTimeoutMillis: Millis(100..=600_000) = 30_000, Restart;
     /// Whether users may log in without TLS. Enable it if a load balancer terminates TLS.
     allowPlainPasswords: Flag = false, Restart;

@@ -772,6 +772,18 @@ fn a_fixed_master_with_a_replaced_store_expects_its_slave_from_version_1() {
 }
 
 #[test]
+fn brokers_of_version_1_are_told_whether_there_are_other_broker_groups() {
+    for (version, groups, expected) in [(CURRENT, 2, Some("true")), (CURRENT, 1, None), ("0.3.0", 2, None)] {
+        let manifest =
+            TWO_BY_TWO.replace(CURRENT, version).replace("groups: 2", &format!("groups: {groups}"));
+        let world = settled(&manifest);
+
+        let told = world.members["mq-broker-0-1"].settings.get("expectsOtherGroups");
+        assert_eq!(told.map(String::as_str), expected, "{groups} groups of {version}");
+    }
+}
+
+#[test]
 fn a_cluster_with_fixed_masters_of_version_1_stops() {
     let mut world = settled(TWO_BY_TWO);
 
