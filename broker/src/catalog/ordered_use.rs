@@ -74,7 +74,7 @@ pub fn awaiting_consumers(catalog: &Catalog) -> impl Iterator<Item = String> {
     };
     let awaits = move |topic: &TopicConfig| {
         lacks_mark(catalog, topic)
-            && !is_consumed(catalog, &topic.topic_name)
+            && !has_offsets(catalog, &topic.topic_name)
             && has_messages(&topic.topic_name)
     };
 
@@ -84,7 +84,7 @@ pub fn awaiting_consumers(catalog: &Catalog) -> impl Iterator<Item = String> {
 
 /// Returns whether a consumer group has offsets on a topic. A subscription is not enough, because an orderly consumer
 /// subscribes before it locks a queue.
-pub fn is_consumed(catalog: &Catalog, topic: &str) -> bool {
+pub fn has_offsets(catalog: &Catalog, topic: &str) -> bool {
     catalog.offsets.groups_of(topic).iter().any(|group| !names::is_system_group(group))
 }
 

@@ -94,7 +94,7 @@ pub fn change(
     slot.due_ms = slot.due_ms.min(inflight.until_ms);
     // No application has seen it, and in the retry topic it would lose its position.
     if let Some(holder) = extensions.holder.filter(|_| to.suspend) {
-        slot.queue_state.mark_grouped(holder, offset);
+        slot.queue_state.reserve_for(holder, offset);
     }
 
     let invisible_time = inflight.until_ms - inflight.popped_ms;

@@ -327,7 +327,7 @@ fn mark_in_flight(
     if let Some(holder) = params.holder() {
         for (record, _) in found {
             if order == Order::ByHolder || properties::get(record.properties, names::SHARDING_KEY).is_some() {
-                slot.queue_state.mark_grouped(holder, record.queue_offset as u64);
+                slot.queue_state.reserve_for(holder, record.queue_offset as u64);
             }
         }
     }

@@ -241,7 +241,7 @@ impl QueueState {
     }
 
     /// Reserves the queue for `holder` while the message at `offset`, which it has just popped or released, is invisible.
-    pub fn mark_grouped(&mut self, holder: u32, offset: u64) {
+    pub fn reserve_for(&mut self, holder: u32, offset: u64) {
         if let Some(inflight) = self.unacked.get(&offset).copied() {
             self.set(offset, Some(InFlight { orderly: true, holder: Some(holder), ..inflight }));
             self.attempt_id.get_or_insert_with(|| HOLDER_PREFIX.to_owned());
@@ -459,7 +459,7 @@ mod tests {
         assert_eq!(state.offer(&params("holder:2", 1), 9), open(&[]));
         for offset in [1, 2] {
             state.mark_in_flight(&params("holder:1", offset as i64), &[offset], offset + 1);
-            state.mark_grouped(1, offset);
+            state.reserve_for(1, offset);
         }
         state.mark_in_flight(&params("holder:1", 3), &[3], 4);
         assert_eq!(state.offer(&params("holder:1", 4), 9), open(&[]));
@@ -474,7 +474,7 @@ mod tests {
         let mut state = QueueState::new(0);
         for offset in [0, 1] {
             state.mark_in_flight(&params("holder:1", 0), &[offset], offset + 1);
-            state.mark_grouped(1, offset);
+            state.reserve_for(1, offset);
         }
         // The response with the second message was lost, so only the first is renewed.
         let renewal = ChangeInvisibleTime { invisible_time: 20, suspend: false, renew: true };
@@ -492,11 +492,11 @@ mod tests {
     fn an_expired_message_is_not_renewed_after_another_holder_has_taken_its_queue() {
         let mut state = QueueState::new(0);
         state.mark_in_flight(&params("holder:1", 0), &[0, 1], 2);
-        [0, 1].into_iter().for_each(|offset| state.mark_grouped(1, offset));
+        [0, 1].into_iter().for_each(|offset| state.reserve_for(1, offset));
         let renewal = ChangeInvisibleTime { invisible_time: 20, suspend: false, renew: true };
         assert!(state.clone().change(1, 0, 11, &renewal).is_ok());
         state.mark_in_flight(&params("holder:2", 10), &[0], 2);
-        state.mark_grouped(2, 0);
+        state.reserve_for(2, 0);
         assert_eq!(state.change(1, 0, 11, &renewal), Err(InvalidHandle::Superseded));
         assert_eq!(state.offer(&params("holder:2", 12), 1).redeliver, [1]);
     }
@@ -508,8 +508,8 @@ mod tests {
         let mut held = QueueState::new(0);
         let pop = PopParams { invisible_ms: 86_400_000, ..params("holder:7", 1_798_754_692_331) };
         held.mark_in_flight(&pop, &[0, 1, 2], 3);
-        held.mark_grouped(7, 1);
-        held.mark_grouped(7, 2);
+        held.reserve_for(7, 1);
+        held.reserve_for(7, 2);
 
         let mut ordered = QueueState::new(0);
         let pop = PopParams { now_ms: 1_798_754_692_329, orderly: true, attempt_id: None, ..pop };

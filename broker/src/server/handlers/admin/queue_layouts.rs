@@ -14,7 +14,7 @@ use crate::base::clock::now_ms;
 use crate::base::error::ResponseError;
 use crate::catalog::limits;
 use crate::catalog::metadata::Change;
-use crate::catalog::ordered_use::{awaiting_consumers, is_consumed};
+use crate::catalog::ordered_use::{awaiting_consumers, has_offsets};
 use crate::catalog::paused_queues::{self, QueueEnds};
 use crate::catalog::tables::topics::with_queue_list;
 use crate::server::broker::Broker;
@@ -34,7 +34,7 @@ pub fn list(broker: &Broker, also: &TopicNames) -> OrderedTopics {
     let topics = Vec::from_iter(wanted.map(|topic| (*topic).clone()));
 
     let names = topics.iter().map(|topic| &topic.topic_name);
-    let consumed = names.filter(|name| is_consumed(broker, name)).cloned().collect();
+    let consumed = names.filter(|name| has_offsets(broker, name)).cloned().collect();
     OrderedTopics { awaiting_consumers, consumed, topics, ..OrderedTopics::default() }
 }
 
