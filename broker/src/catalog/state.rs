@@ -18,6 +18,7 @@ use crate::catalog::tables::groups::Groups;
 use crate::catalog::tables::holds::Holds;
 use crate::catalog::tables::locks::QueueLocks;
 use crate::catalog::tables::offsets::Offsets;
+use crate::catalog::tables::open_starts::OpenStarts;
 use crate::catalog::tables::readers::Readers;
 use crate::catalog::tables::request_modes::RequestModes;
 use crate::catalog::tables::stalls::Stalls;
@@ -51,6 +52,8 @@ pub struct Catalog {
     pub stalls: Stalls,
     /// How far pulls have delivered each queue.
     pub readers: Readers,
+    /// Where new pull consumers start if they choose the end of a queue.
+    pub open_starts: OpenStarts,
     /// The readers that have no consumer group.
     pub subscribers: Subscribers,
     /// How much of the log its readers still need.
@@ -103,6 +106,7 @@ impl Catalog {
             locks: QueueLocks::default(),
             stalls: Stalls::default(),
             readers: Readers::default(),
+            open_starts: OpenStarts::default(),
             subscribers: Subscribers::default(),
             holds: Holds::default(),
             uninformed: Uninformed::default(),

@@ -2,8 +2,8 @@
 //!
 //! - Persisted: [`topics`], [`groups`], [`offsets`], [`subscriptions`], [`request_modes`], [`users`]; [`usage`] counts what
 //!   each tenant holds of them
-//! - In memory only: [`clients`], [`callers`], [`holds`], [`inquiries`], [`locks`], [`readers`], [`requesters`],
-//!   [`stalls`], [`subscribers`], and pending offset [`resets`]
+//! - In memory only: [`clients`], [`callers`], [`holds`], [`inquiries`], [`locks`], [`open_starts`], [`readers`],
+//!   [`requesters`], [`stalls`], [`subscribers`], and pending offset [`resets`]
 
 pub mod callers;
 pub mod clients;
@@ -12,6 +12,7 @@ pub mod holds;
 pub mod inquiries;
 pub mod locks;
 pub mod offsets;
+pub mod open_starts;
 pub mod readers;
 pub mod request_modes;
 pub mod requesters;

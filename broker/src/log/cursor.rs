@@ -222,6 +222,21 @@ pub fn oldest_on_disk<'a>(
     oldest.map(|entry| store.store_time(&entry).map_err(io::Error::other)).transpose()
 }
 
+/// Returns the physical offset of the first record that was stored at a time or later.
+pub fn first_physical_since(
+    store: &Store,
+    queues: &[Arc<Queue>],
+    ms: i64,
+) -> Result<Option<u64>, ResponseError> {
+    let mut first = None;
+    for queue in queues {
+        let entry =
+            first_entry(queue, store.offset_at_or_after(queue, ms)?).map_err(ResponseError::failed)?;
+        first = entry.map(|entry| entry.physical).into_iter().chain(first).min();
+    }
+    Ok(first)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -2,9 +2,10 @@
 //!
 //! | Reader | Its messages stay |
 //! |---|---|
-//! | a consumer group with offsets, a start time or retries; a persistent MQTT session; a JMS subscriber | until it has read them |
-//! | the topic's first consumer group, which may not be deployed yet | the same, unless the topic has subscribers |
-//! | a group that broadcasts or keeps its own offsets, or is deleted; any reader of a topic that names a retention | until they expire |
+//! | a consumer group with offsets, a start time or retries; a JMS subscriber | until it has read them, or the retention that the topic names is over |
+//! | the topic's first consumer group, which may not be deployed yet | the same |
+//! | a persistent MQTT session | until it has read them |
+//! | a group that broadcasts or keeps its own offsets, or is deleted | until they expire |
 //!
 //! For a topic that consumers can read from the archive, they stay there, and not on the disk. Dead letters are copied
 //! forward instead; see [`super::dead_letters`].
@@ -36,7 +37,7 @@ use super::{dead_letters, lite};
 use crate::base::offsets::Queues;
 use crate::catalog::state::Catalog;
 use crate::catalog::tables::topics::queues_in_use;
-use crate::log::cursor::first_entry;
+use crate::log::cursor::{first_entry, first_physical_since};
 
 const HOUR_MS: i64 = 3_600_000;
 
@@ -80,7 +81,10 @@ pub fn survey(subsystems: &Subsystems, now_ms: i64) -> io::Result<Survey> {
 pub fn awaits_first_group(catalog: &Catalog, topic: &TopicConfig) -> bool {
     let name = &topic.topic_name;
     let has_group = || known_groups(catalog, name, Vec::new()).next().is_some();
-    catalog.store.keeps_unread() && needs_group(catalog, topic) && !has_group()
+    catalog.store.keeps_unread()
+        && retention_hours(topic).is_none()
+        && needs_group(catalog, name)
+        && !has_group()
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -202,8 +206,7 @@ impl<'a> Pass<'a> {
         readers.retain(|reader| !lite_groups.contains(&reader.group));
 
         let has_no_group = readers.is_empty() && lite_groups.is_empty() && expects_readers(catalog, topic);
-        let awaits_group = has_no_group && config.as_ref().is_some_and(|config| needs_group(catalog, config));
-        readers.extend(other_readers(catalog, topic, awaits_group));
+        readers.extend(other_readers(catalog, topic, has_no_group));
 
         let in_use = config.as_deref().map_or(i32::MAX, queues_in_use);
         for queue in &queues {
@@ -227,12 +230,27 @@ impl<'a> Pass<'a> {
             self.survey.unexpired = oldest(self.survey.unexpired.take(), unexpired);
         }
 
-        if config.is_some_and(|config| archive_retention::ends_on_disk(catalog, &config)) {
-            self.survey.unexpired = oldest(self.survey.unexpired.take(), awaited);
-        } else {
-            self.survey.awaited.extend(awaited);
+        if let Some(config) = config.filter(|config| retention_hours(config).is_some()) {
+            self.survey.unexpired = oldest(self.survey.unexpired.take(), awaited.clone());
+            let retained = self.first_retained(&config, &queues)?;
+            awaited = awaited
+                .zip(retained)
+                .map(|(unread, at)| Unread { physical: unread.physical.max(at), ..unread });
         }
+        self.survey.awaited.extend(awaited);
         Ok(())
+    }
+
+    /// Returns the physical offset of the first message that a topic's own retention keeps beyond its expiry on the disk.
+    /// Without an archive, that takes a `fileReservedTime` that was lowered later, or an archive that was removed.
+    fn first_retained(&self, topic: &TopicConfig, queues: &[Arc<Queue>]) -> io::Result<Option<u64>> {
+        let catalog = &*self.subsystems.catalog;
+        if archive_retention::ends_on_disk(catalog, topic) {
+            return Ok(None);
+        }
+
+        let since_ms = self.now_ms - i64::from(archive_retention::hours(catalog, topic)) * HOUR_MS;
+        first_physical_since(&catalog.store, queues, since_ms).map_err(|e| io::Error::other(e.remark))
     }
 
     fn first_in_lite_topics(&self, parent: &str, groups: &[String]) -> io::Result<Option<Unread>> {
@@ -262,7 +280,7 @@ impl<'a> Pass<'a> {
         let mut readers = Vec::new();
         if !topic.starts_with(DLQ_PREFIX) {
             readers = self.groups(topic);
-            readers.extend(other_readers(catalog, topic, readers.is_empty() && needs_group(catalog, config)));
+            readers.extend(other_readers(catalog, topic, readers.is_empty()));
         }
 
         let mut overdue = None;
@@ -348,11 +366,15 @@ fn known_groups(
 }
 
 /// Returns the readers of a topic that are not consumer groups yet, or never.
-fn other_readers(catalog: &Catalog, topic: &str, awaits_group: bool) -> impl Iterator<Item = Reader> + use<> {
-    let subscribers =
-        catalog.subscribers.positions(topic).map(|at| Reader::without_group(Kind::Subscribers, at));
-    let first = awaits_group.then(|| Reader::without_group(Kind::First, Queues::default()));
-    subscribers.into_iter().chain(first)
+fn other_readers(
+    catalog: &Catalog,
+    topic: &Arc<str>,
+    has_no_group: bool,
+) -> impl Iterator<Item = Reader> + use<> {
+    let positions = Some(catalog.subscribers.positions(topic)).filter(|queues| !queues.is_empty());
+    let subscribers = positions.map(|queues| Reader::without_group(Kind::Subscribers, queues));
+    let awaits_group = has_no_group && needs_group(catalog, topic);
+    subscribers.into_iter().chain(awaits_group.then(|| Reader::without_group(Kind::First, Queues::default())))
 }
 
 /// Returns the reader that is furthest behind in a queue, with its position.
@@ -408,14 +430,10 @@ fn expects_readers(catalog: &Catalog, topic: &str) -> bool {
     !is_for_replies && ![DEFAULT_TOPIC, TRACE_TOPIC, JMS_REPLY_TOPIC].contains(&topic)
 }
 
-/// Returns whether the messages of a topic would be lost if they expired before it has a consumer group.
-fn needs_group(catalog: &Catalog, topic: &TopicConfig) -> bool {
-    let name = &topic.topic_name;
-    let is_internal =
-        names::is_group_topic(name) || catalog.topics.is_system(name) || !expects_readers(catalog, name);
-    !is_internal
-        && !archive_retention::ends_on_disk(catalog, topic)
-        && catalog.subscribers.positions(name).is_none()
+/// Returns whether a topic is one of an application, whose messages wait for a consumer group.
+fn needs_group(catalog: &Catalog, topic: &str) -> bool {
+    let is_internal = names::is_group_topic(topic) || catalog.topics.is_system(topic);
+    !is_internal && expects_readers(catalog, topic) && catalog.topics.get(topic).is_some()
 }
 
 #[cfg(test)]

@@ -12,11 +12,9 @@ use broker::log::writes::append;
 use broker::messaging::{release, unread};
 use broker::server::handlers::admin::cleaning;
 use broker::server::metrics::warnings;
-use protocol::binary::Binary;
 use protocol::bodies::disk_usage::DiskUsage;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message::NewRecord;
-use protocol::mqtt::{Read, ReadFrom};
 use protocol::reasons::{Holder, Warning};
 use store::disk::real::RealDisk;
 use store::retention::Timing;
@@ -156,7 +154,10 @@ async fn messages_wait_for_the_first_consumer_group_unless_their_topic_names_a_r
     let member = start_without_group(dir.path()).await;
     let mut wire = member.connect().await;
     let browse = with(pull_fields("T", "0", "*", "0"), "consumerGroup", "TOOLS_CONSUMER");
-    assert_eq!(wire.call(RequestCode::PULL_MESSAGE, &browse, b"").await.code, ResponseCode::SUCCESS);
+    let subscribe = [with(browse.clone(), "queueOffset", "50"), vec![("subscriber", "1")]].concat();
+    for pull in [browse, subscribe] {
+        wire.call(RequestCode::PULL_MESSAGE, &pull, b"").await;
+    }
 
     delete_expired(&mut wire).await;
     assert_eq!(bounds(&mut wire, "T").await, 0..50);
@@ -173,6 +174,7 @@ async fn messages_wait_for_the_first_consumer_group_unless_their_topic_names_a_r
 async fn messages_stay_until_each_jms_subscriber_has_pulled_them() {
     let dir = tempfile::tempdir().unwrap();
     let member = start_without_group(dir.path()).await;
+    member.broker.offsets.set("G", "T", 0, 50);
     let mut wire = member.connect().await;
 
     for (subscriber, offset, left) in [("1", "0", 0..50), ("2", "50", 0..50), ("1", "50", 50..50)] {
@@ -186,16 +188,21 @@ async fn messages_stay_until_each_jms_subscriber_has_pulled_them() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_topic_with_mqtt_subscribers_waits_for_no_consumer_group() {
-    let dir = tempfile::tempdir().unwrap();
-    let member = start_without_group(dir.path()).await;
-    let mut wire = member.connect().await;
-    let read =
-        Read { list: 1, known_topics: 0, topics: vec!["T".to_owned()], from: ReadFrom::End, wait_ms: 0 };
-    assert_eq!(wire.call(RequestCode::MQTT_READ, &[], &read.to_bytes()).await.code, ResponseCode::SUCCESS);
+async fn a_retention_that_a_topic_names_outlasts_a_lower_file_reserved_time() {
+    for (hours, left) in [(100, 0..50), (90, 50..50)] {
+        let dir = tempfile::tempdir().unwrap();
+        let member = start_without_group(dir.path()).await;
+        let mut wire = member.connect().await;
+        wire.set("fileReservedTime=200").await;
+        assert_eq!(
+            wire.set_attributes("T", &format!("+reserve.time={hours}")).await.code,
+            ResponseCode::SUCCESS
+        );
+        wire.set("fileReservedTime=48").await;
 
-    delete_expired(&mut wire).await;
-    assert_eq!(bounds(&mut wire, "T").await, 50..50);
+        delete_expired(&mut wire).await;
+        assert_eq!(bounds(&mut wire, "T").await, left, "{hours} hours");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -210,13 +210,13 @@ async fn a_lite_pull_consumer_that_chooses_the_end_gets_the_messages_since_its_s
     site.join_as(ConsumeType::ConsumeActively, "G", ConsumeFromLastOffset).await;
     site.send("c").await;
 
-    assert_eq!(site.start_offset("G").await, None);
-    assert_eq!(site.max_offset().await, "2");
+    assert_eq!(site.max_offset().await, "3", "a seek compares its offset with the end");
 
+    assert_eq!(site.start_offset("G").await, None);
     let own = std::mem::replace(&mut site.wire, site.server.connect().await);
     assert_eq!(site.max_offset().await, "3", "for another client");
 
     site.wire = own;
-    site.wire.pull("T", "2", "*", "0").await;
-    assert_eq!(site.max_offset().await, "3", "once it reads the queue");
+    assert_eq!(site.max_offset().await, "2");
+    assert_eq!(site.max_offset().await, "3", "once it has chosen");
 }

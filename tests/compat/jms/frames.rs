@@ -3,9 +3,7 @@
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpStream};
 
-use protocol::bodies::stats::TopicStatsTable;
 use protocol::codes::{RequestCode, ResponseCode};
-use protocol::json::JsonBody;
 use protocol::requests::Fields;
 use testkit::campaign::{seed, size};
 use testkit::random::Random;
@@ -178,28 +176,21 @@ fn a_full_disk_waits_for_a_subscriber_that_gives_no_credit() {
         ("diskSpaceCleanForciblyRatio", "85"),
         ("diskSpaceWarningLevelRatio", "90"),
     ];
-    let group = Group::start(&Setup { members: 1, config, ..Setup::default() });
+    let group = Group::start(&Setup { members: 2, config, ..Setup::default() });
     let mut broker = Connection::connect(&group.broker(group.wait_healthy()).addr()).unwrap();
     assert_eq!(ledger::send(&mut broker, "T", 0, 0, 100).unwrap().code, ResponseCode::SUCCESS);
 
     let gateway = Gateway::start(&group.names.addr(), &[]);
     let mut socket = connect(&gateway, &opening().concat());
     expect(&mut socket, &["consumer"]);
-    until("the gateway to report the subscriber", || {
-        let stats = broker.call(RequestCode::GET_TOPIC_STATS_INFO, &Fields(&[("topic", "T")]), b"").unwrap();
-        !TopicStatsTable::decode(&stats.body).unwrap().awaits_first_group
-    });
+
+    // The group holds the same segment from a later message on, until the gateway has reported its subscriber.
+    assert_eq!(ledger::send(&mut broker, "T", 0, 1, 100).unwrap().code, ResponseCode::SUCCESS);
+    let consumed = [("consumerGroup", "G"), ("topic", "T"), ("queueId", "0"), ("commitOffset", "2")];
+    broker.call(RequestCode::UPDATE_CONSUMER_OFFSET, &Fields(&consumed), b"").unwrap();
 
     until("a rejection that names the subscriber", || {
-        let mut response = ledger::send(&mut broker, "T", 0, 1, 50_000).unwrap();
-        while response.code == ResponseCode::SUCCESS {
-            let next = (response.number("queueOffset") + 1).to_string();
-            let consumed =
-                [("consumerGroup", "G"), ("topic", "T"), ("queueId", "0"), ("commitOffset", &next)];
-            broker.call(RequestCode::UPDATE_CONSUMER_OFFSET, &Fields(&consumed), b"").unwrap();
-            assert!(response.number("queueOffset") < 100, "the disk cannot have kept all messages");
-            response = ledger::send(&mut broker, "T", 0, 1, 50_000).unwrap();
-        }
+        let response = ledger::send(&mut broker, "T", 0, 2, 50_000).unwrap();
         response.remark.contains("a JMS subscriber has not received the oldest messages of T")
     });
 }

@@ -300,16 +300,6 @@ impl Clients {
         self.inner.lock().consumers.get(group).is_some_and(|c| c.consume_type == ConsumeType::ConsumeActively)
     }
 
-    /// Returns the groups of a connection that have pull consumers in clustering mode.
-    pub fn pull_groups_on(&self, connection: u64) -> Vec<String> {
-        let inner = self.inner.lock();
-        let pulls = |c: &Consumers| {
-            c.consume_type == ConsumeType::ConsumeActively && c.message_model == MessageModel::Clustering
-        };
-        let groups = inner.of_connection.get(&connection).into_iter().flat_map(|(consumers, _)| consumers);
-        groups.filter(|group| inner.consumers.get(*group).is_some_and(pulls)).cloned().collect()
-    }
-
     /// Returns the model of a connected group.
     pub fn message_model(&self, group: &str) -> Option<MessageModel> {
         self.inner.lock().consumers.get(group).map(|c| c.message_model)

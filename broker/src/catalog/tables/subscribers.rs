@@ -1,9 +1,9 @@
-//! The readers without a consumer group: non-durable JMS subscribers and MQTT clients. They exist only while their gateway
-//! keeps reading, so they are kept only in memory.
+//! The positions of non-durable JMS subscribers, which have no consumer group. They exist only while their gateway keeps
+//! pulling, so they are kept only in memory.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use parking_lot::Mutex;
 use protocol::requests::SUBSCRIBER_EXPIRY;
@@ -13,19 +13,10 @@ use crate::base::offsets::Queues;
 
 /// The subscribers of all topics.
 #[derive(Default)]
-pub struct Subscribers(Mutex<Table>);
+pub struct Subscribers(Mutex<BTreeMap<Key, Position>>);
 
-#[derive(Default)]
-struct Table {
-    topics: HashMap<Arc<str>, Topic>,
-    positions: usize,
-}
-
-struct Topic {
-    read_at: Instant,
-    /// By queue id and subscriber.
-    positions: HashMap<(u32, i64), Position>,
-}
+/// Topic, queue id and subscriber.
+type Key = (Arc<str>, u32, i64);
 
 struct Position {
     offset: i64,
@@ -33,54 +24,35 @@ struct Position {
 }
 
 impl Subscribers {
-    /// Records that a topic has subscribers.
-    pub fn on_read(&self, topic: &Arc<str>, now: Instant) {
-        renew(&mut self.0.lock().topics, topic, now);
-    }
-
     /// Records that a subscriber has received a queue up to `offset`. Returns false if the table has `limit` other positions.
     pub fn on_pull(&self, queue: &Queue, subscriber: i64, offset: i64, limit: usize, now: Instant) -> bool {
-        let Table { topics, positions } = &mut *self.0.lock();
-        let topic = renew(topics, &queue.topic, now);
-        let key = (queue.id, subscriber);
+        let mut table = self.0.lock();
+        let key = (queue.topic.clone(), queue.id, subscriber);
 
-        let is_new = !topic.positions.contains_key(&key);
-        if is_new && *positions >= limit {
-            return false;
+        let has_room = table.len() < limit || table.contains_key(&key);
+        if has_room {
+            table.insert(key, Position { offset, pulled_at: now });
         }
-
-        topic.positions.insert(key, Position { offset, pulled_at: now });
-        *positions += usize::from(is_new);
-        true
+        has_room
     }
 
-    /// Returns the lowest position in each queue that has any, or `None` if the topic has had no subscribers recently.
-    pub fn positions(&self, topic: &str) -> Option<Queues> {
-        let table = self.0.lock();
+    /// Returns the lowest position in each queue of a topic that has any.
+    pub fn positions(&self, topic: &Arc<str>) -> Queues {
+        let keys = (topic.clone(), 0, i64::MIN)..=(topic.clone(), u32::MAX, i64::MAX);
         let mut lowest = Queues::default();
-        for ((queue_id, _), position) in &table.topics.get(topic)?.positions {
+        for ((_, queue_id, _), position) in self.0.lock().range(keys) {
             let offset = lowest.entry(*queue_id as i32).or_insert(position.offset);
             *offset = position.offset.min(*offset);
         }
-        Some(lowest)
+        lowest
     }
 
-    /// Removes the positions of closed subscribers, and the topics that have had none for `retention`.
-    pub fn expire(&self, now: Instant, retention: Duration, exists: impl Fn(&str) -> bool) {
-        let Table { topics, positions } = &mut *self.0.lock();
-        topics.retain(|name, topic| {
-            topic.positions.retain(|_, at| now.saturating_duration_since(at.pulled_at) < SUBSCRIBER_EXPIRY);
-            now.saturating_duration_since(topic.read_at) < retention && exists(name)
-        });
-        *positions = topics.values().map(|topic| topic.positions.len()).sum();
+    /// Removes the positions of closed subscribers.
+    pub fn expire(&self, now: Instant) {
+        self.0
+            .lock()
+            .retain(|_, position| now.saturating_duration_since(position.pulled_at) < SUBSCRIBER_EXPIRY);
     }
-}
-
-fn renew<'t>(topics: &'t mut HashMap<Arc<str>, Topic>, name: &Arc<str>, now: Instant) -> &'t mut Topic {
-    let topic =
-        topics.entry(name.clone()).or_insert_with(|| Topic { read_at: now, positions: HashMap::new() });
-    topic.read_at = now;
-    topic
 }
 
 #[cfg(test)]
@@ -91,7 +63,7 @@ mod tests {
     use crate::testing::broker;
 
     #[test]
-    fn positions_are_bounded_and_expire_before_their_topic() {
+    fn positions_are_bounded_and_expire() {
         let dir = tempfile::tempdir().unwrap();
         let broker = broker::open(dir.path(), Arc::new(MemoryDisk::new(64 << 20)), &[]);
         let queue = broker.store.queue_or_create("T", 0).unwrap();
@@ -99,18 +71,18 @@ mod tests {
         let began = Instant::now();
         let at = |periods| began + SUBSCRIBER_EXPIRY * periods;
         let lowest_at = |periods| {
-            subscribers.expire(at(periods), 3 * SUBSCRIBER_EXPIRY, |_| true);
-            subscribers.positions("T").map(|queues| queues.get(&0).copied())
+            subscribers.expire(at(periods));
+            subscribers.positions(&queue.topic).get(&0).copied()
         };
 
         let accepted = [(1, 5), (2, 7), (3, 0), (1, 6)]
             .map(|(id, offset)| subscribers.on_pull(&queue, id, offset, 2, began));
         assert_eq!(accepted, [true, true, false, true]);
-        assert_eq!(lowest_at(0), Some(Some(6)));
+        assert_eq!(lowest_at(0), Some(6));
 
         assert!(subscribers.on_pull(&queue, 2, 7, 2, at(1)));
-        assert_eq!(lowest_at(1), Some(Some(7)));
+        assert_eq!(lowest_at(1), Some(7));
         assert!(subscribers.on_pull(&queue, 3, 9, 2, at(1)), "the closed one has made room");
-        assert_eq!([2, 4].map(lowest_at), [Some(None), None]);
+        assert_eq!(lowest_at(2), None);
     }
 }

@@ -12,10 +12,9 @@ use protocol::mqtt::{Backlog, IN_FLIGHT, ReadFrom, SessionKey, Truncations};
 use store::Store;
 
 use super::change::Session;
-use super::read;
 use super::state::State;
 use crate::base::error::ResponseError;
-use crate::log::cursor::first_entry;
+use crate::log::cursor::{first_entry, first_physical_since};
 
 /// Where the slowest session will read a topic. A topic can have two: one with an offset, and one with a time.
 pub struct Cursor {
@@ -74,7 +73,7 @@ pub fn listed(cursors: Vec<Cursor>) -> Backlog {
 pub fn first_record(store: &Store, topic: &str, from: ReadFrom) -> Result<Option<u64>, ResponseError> {
     match from {
         ReadFrom::End => Ok(None),
-        ReadFrom::Time { ms } => read::offset_at(store, &store.queues_of(topic), ms),
+        ReadFrom::Time { ms } => first_physical_since(store, &store.queues_of(topic), ms),
         ReadFrom::Offset { offset } if topic == IN_FLIGHT => Ok(Some(offset)),
         ReadFrom::Offset { offset } => {
             let mut first = None;

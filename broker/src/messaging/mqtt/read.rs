@@ -21,7 +21,7 @@ use crate::base::error::{Medium, ResponseError};
 use crate::base::tags::TagFilter;
 use crate::base::wake::WakeHandle;
 use crate::catalog::tables::topics::{MAX_QUEUES, queues_in_use};
-use crate::log::cursor::{count_fitting, first_entry};
+use crate::log::cursor::{count_fitting, first_physical_since};
 use crate::log::disk_pool::{DiskNeed, Lane};
 use crate::messaging::response::{HandlerResult, LongPoll, SuspendedRequest};
 
@@ -35,8 +35,6 @@ const MIN_PER_QUEUE: usize = 32;
 const MAX_LISTS: usize = 4096;
 const MAX_LIST_BYTES: usize = 256 << 20;
 const LIST_EXPIRY: Duration = Duration::from_secs(30);
-/// How often the topics of an unchanged list are recorded as having subscribers.
-const RECORD_INTERVAL: Duration = Duration::from_secs(600);
 
 type Queues = Arc<[Arc<Queue>]>;
 
@@ -53,8 +51,6 @@ struct List {
     resolved: usize,
     versions: Versions,
     used_at: Instant,
-    /// When the topics of `queues` were last recorded as having subscribers.
-    recorded_at: Instant,
     /// The number of the last request that may wait, and its handle.
     waiting: u64,
     waker: Option<WakeHandle>,
@@ -152,7 +148,6 @@ impl List {
             resolved: 0,
             versions: Versions::default(),
             used_at: Instant::now(),
-            recorded_at: Instant::now(),
             waiting: 0,
             waker: None,
         }
@@ -179,13 +174,6 @@ impl List {
 
         self.queues = queues.into_values().collect();
         self.resolved = self.topics.len();
-        self.record_subscribers(context);
-    }
-
-    fn record_subscribers(&mut self, context: &MqttContext) {
-        self.recorded_at = Instant::now();
-        let first_queues = self.queues.iter().filter(|queue| queue.id == 0);
-        first_queues.for_each(|queue| context.subscribers.on_read(&queue.topic, self.recorded_at));
     }
 }
 
@@ -226,7 +214,9 @@ impl Poll {
             ReadFrom::Offset { offset } if offset > store.written() => return Ok(ReadResult::Truncated),
             ReadFrom::Offset { offset } => offset,
             ReadFrom::Time { .. } if !wait => return Err(ResponseError::pending(Medium::Disk)),
-            ReadFrom::Time { ms } => offset_at(store, &self.queues, ms)?.map_or(end, |at| at.min(end)),
+            ReadFrom::Time { ms } => {
+                first_physical_since(store, &self.queues, ms)?.map_or(end, |at| at.min(end))
+            }
         };
 
         let (next, records) = match from {
@@ -253,8 +243,6 @@ impl Poll {
             let versions = Versions { topics: self.context.topics.generation(), published: version };
             if list.versions != versions || list.resolved < list.topics.len() {
                 list.resolve(&self.context, versions, &published.cloned().collect::<Vec<_>>());
-            } else if list.used_at > list.recorded_at + RECORD_INTERVAL {
-                list.record_subscribers(&self.context);
             }
             list.queues.clone()
         };
@@ -331,17 +319,6 @@ impl LongPoll for Poll {
 
 fn respond(context: &MqttContext, result: &ReadResult) -> HandlerResult {
     HandlerResult::fields_and_bytes(context.mqtt.truncations.get(), result.to_bytes())
-}
-
-/// Returns the physical offset of the first record that was stored at a time or later.
-pub(super) fn offset_at(store: &Store, queues: &[Arc<Queue>], ms: i64) -> Result<Option<u64>, ResponseError> {
-    let mut first = None;
-    for queue in queues {
-        let entry =
-            first_entry(queue, store.offset_at_or_after(queue, ms)?).map_err(ResponseError::failed)?;
-        first = entry.map(|entry| entry.physical).into_iter().chain(first).min();
-    }
-    Ok(first)
 }
 
 /// Returns the offset up to which the records are complete, and the records from `from` up to it.

@@ -279,7 +279,11 @@ impl Home {
 
     fn first_awaited(&self) -> Option<unread::Unread> {
         let survey = unread::survey(&self.broker, 0).unwrap();
-        survey.awaited.into_iter().min()
+        survey
+            .awaited
+            .into_iter()
+            .filter(|it| matches!(it.holder, protocol::reasons::Holder::MqttSession(_)))
+            .min()
     }
 
     fn held_from(&self) -> Option<u64> {

@@ -50,7 +50,10 @@ pub fn check_topic(catalog: &Catalog, topic: &TopicConfig) -> Result<(), Respons
     let is_new = catalog.topics.get(&topic.topic_name).is_none_or(|old| retention_hours(&old) != Some(hours));
     let local_hours = catalog.live.load().file_reserved_hours;
     let reason = match catalog.archive.view() {
-        _ if topic.is_lite() => "lite topics are not read from the archive; remove the attribute".to_owned(),
+        _ if topic.is_lite() && (ends_on_disk(catalog, topic) || !is_new) => return Ok(()),
+        _ if topic.is_lite() => format!(
+            "lite topics are not read from the archive; use at most fileReservedTime ({local_hours}h)"
+        ),
         View::Off if is_new && topic.topic_name.starts_with(DLQ_PREFIX) => {
             "dead letters expire only from an archive; delete them with gantry dead-letters delete".to_owned()
         }

@@ -212,7 +212,7 @@ pub fn dispatch(request: Request<'_>, caller: &Caller) -> Result<HandlerResult, 
         }
 
         RequestCode::QUERY_CONSUMER_OFFSET => {
-            HandlerResult::fields(consumer_offset::query(broker, &decode(frame)?, may_block)?)
+            HandlerResult::fields(consumer_offset::query(broker, peer.id, &decode(frame)?, may_block)?)
         }
         RequestCode::UPDATE_CONSUMER_OFFSET => {
             let start_age_ms = frame.header.ext.get("startAge").and_then(|age| age.parse().ok());
@@ -224,7 +224,7 @@ pub fn dispatch(request: Request<'_>, caller: &Caller) -> Result<HandlerResult, 
             )?)
         }
         RequestCode::GET_MAX_OFFSET => {
-            HandlerResult::fields(queue_offset::max_for(broker, peer.id, &decode(frame)?)?)
+            HandlerResult::fields(queue_offset::max_for(broker, peer.id, &decode(frame)?))
         }
         RequestCode::GET_MIN_OFFSET => HandlerResult::fields(queue_offset::min(broker, &decode(frame)?)?),
         RequestCode::SEARCH_OFFSET_BY_TIMESTAMP => {

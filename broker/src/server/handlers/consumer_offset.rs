@@ -1,5 +1,7 @@
 //! QUERY_CONSUMER_OFFSET (14) and UPDATE_CONSUMER_OFFSET (15).
 
+use std::time::Instant;
+
 use protocol::bodies::heartbeat::ConsumeFromWhere;
 use protocol::bodies::subscriptions::StartTime;
 use protocol::codes::ResponseCode;
@@ -28,6 +30,7 @@ const FIRST_REBALANCE_MS: i64 = 30_000;
 /// consumer that is treated as new would skip messages.
 pub fn query(
     broker: &Broker,
+    connection: u64,
     r: &QueryConsumerOffset<'_>,
     may_block: bool,
 ) -> Result<OffsetReply, ResponseError> {
@@ -51,6 +54,10 @@ pub fn query(
         Some(committed) => Some(committed),
         None => start_in(broker, group, &r.topic, r.queue_id, may_block)?.map(|offset| offset as i64),
     };
+    if offset.is_none() {
+        leave_start_open(broker, connection, r)?;
+    }
+
     let not_started = || not_found("Not found, V3_0_6_SNAPSHOT maybe this group consumer boot first");
     offset.map(|offset| OffsetReply { offset }).ok_or_else(not_started)
 }
@@ -148,20 +155,24 @@ fn start_offset(
     Ok(Some(offset))
 }
 
-/// Returns the offset that a new pull consumer needs if it asks for the end of a queue before it reads there. The end has
-/// moved since its group started, and it would skip the messages in between.
-pub fn end_at_start(broker: &Broker, connection: u64, queue: &Queue) -> Result<Option<u64>, ResponseError> {
-    // Its query for the offset came a moment earlier.
-    let oldest_ms = now_ms() - 2 * FIRST_REBALANCE_MS;
-    let start_if_new = |group: String| {
-        let has_position = broker.offsets.get(&group, &queue.topic, queue.id as i32).is_some()
-            || read_history::reader(broker, &group, queue).is_some();
-        let start = broker.offsets.subscriptions.start(&group, &queue.topic).filter(|_| !has_position)?;
-        (start.time_ms > 0 && start.joined_ms >= Some(oldest_ms)).then_some(start.time_ms)
-    };
+/// Remembers where a queue ended when a group of pull consumers started. One that now asks for the end would otherwise skip
+/// the messages in between.
+fn leave_start_open(
+    broker: &Broker,
+    connection: u64,
+    r: &QueryConsumerOffset<'_>,
+) -> Result<(), ResponseError> {
+    let group = &*r.consumer_group;
+    let start =
+        start_time::find(broker, group, &r.topic).filter(|_| broker.clients.hides_start_position(group));
+    let queue = u32::try_from(r.queue_id).ok().and_then(|id| broker.store.queue(&r.topic, id));
+    let Some((start, queue)) = start.zip(queue) else { return Ok(()) };
 
-    let start_ms = broker.clients.pull_groups_on(connection).into_iter().filter_map(start_if_new).min();
-    start_ms.map(|time_ms| start_time::offset_since(broker, queue, time_ms)).transpose()
+    let offset = start_time::offset_since(broker, &queue, start.time_ms)?;
+    if broker.open_starts.insert(connection, &queue, offset, Instant::now()) {
+        return Ok(());
+    }
+    Err(ResponseError::unavailable("too many new pull consumers are choosing their start; try again"))
 }
 
 fn is_starting_on_slave(broker: &Broker, group: &str) -> bool {

@@ -1,11 +1,11 @@
 //! GET_MAX_OFFSET (30), GET_MIN_OFFSET (31), SEARCH_OFFSET_BY_TIMESTAMP (29), GET_EARLIEST_MSG_STORETIME (32).
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use protocol::requests::{OffsetReply, QueueBound, SearchOffset, TimestampReply};
 use store::Queue;
 
-use super::consumer_offset;
 use crate::base::clock::blocking;
 use crate::base::error::ResponseError;
 use crate::log::cursor::first_entry;
@@ -22,11 +22,11 @@ pub fn max(broker: &Broker, r: &QueueBound<'_>) -> OffsetReply {
     OffsetReply { offset }
 }
 
-/// Like [`max`], except for a new pull consumer; see [`consumer_offset::end_at_start`].
-pub fn max_for(broker: &Broker, connection: u64, r: &QueueBound<'_>) -> Result<OffsetReply, ResponseError> {
+/// Like [`max`], except for a new pull consumer that is choosing its start; see [`crate::catalog::tables::open_starts`].
+pub fn max_for(broker: &Broker, connection: u64, r: &QueueBound<'_>) -> OffsetReply {
     let queue = find(broker, &r.topic, r.queue_id);
-    let start = queue.map_or(Ok(None), |queue| consumer_offset::end_at_start(broker, connection, &queue))?;
-    Ok(start.map_or_else(|| max(broker, r), |offset| OffsetReply { offset: offset as i64 }))
+    let start = queue.and_then(|queue| broker.open_starts.take(connection, &queue, Instant::now()));
+    start.map_or_else(|| max(broker, r), |offset| OffsetReply { offset: offset as i64 })
 }
 
 /// Returns the offset of the first message of a queue.

@@ -208,9 +208,8 @@ async fn watch_clients(broker: Arc<Broker>) {
             .clients
             .expire(Instant::now(), broker.config.client_expiry, |group| broker.notifies_consumers(group));
         broker.locks.expire(Instant::now());
-
-        let retention = Duration::from_hours(broker.live.load().file_reserved_hours.into());
-        broker.subscribers.expire(Instant::now(), retention, |topic| broker.topics.get(topic).is_some());
+        broker.subscribers.expire(Instant::now());
+        broker.open_starts.expire(Instant::now());
         broker.expressions.remove_unused();
     }
 }
