@@ -117,6 +117,13 @@ impl Input<'_> {
     }
 }
 
+impl Decision {
+    /// Returns whether it stores a topic's first list.
+    pub(crate) fn is_fix(&self) -> bool {
+        matches!(self, Decision::Change(change) if change.kind == ChangeKind::Fix)
+    }
+}
+
 impl ChangeKind {
     /// Returns the reason of the event that reports such a change.
     pub fn event(self) -> Option<&'static str> {

@@ -25,19 +25,17 @@ use crate::topology::READ_WRITE;
 const MAX_TOPICS_PER_STEP: usize = 16;
 
 /// Plans the changes of queue lists, and reports what moves wait for. A paused cluster only finishes the moves that
-/// have closed queues.
+/// have closed queues, and one that stops only stores first lists.
 pub(crate) fn plan(desired: &Desired, outcome: &mut Outcome) -> Vec<Step> {
-    if desired.spec().stopped {
-        return Vec::new();
-    }
-
+    let is_stopping = desired.spec().stopped;
     let mut changes: BTreeMap<ChangeKind, Vec<ListChange>> = BTreeMap::new();
     let mut waits = Vec::new();
     let mut active = Vec::new();
     let mut blocked = Vec::new();
-    let input = Input { restart_changes_routes: outcome.rollout.changes_routes, ..input(desired) };
+    let restart_changes_routes = outcome.rollout.changes_routes || stop_changes_routes(desired);
+    let input = Input { restart_changes_routes, ..input(desired) };
     for (topic, decision) in input.decide() {
-        if desired.is_paused() && !input.has_closed_queues(topic) {
+        if (is_stopping && !decision.is_fix()) || (desired.is_paused() && !input.has_closed_queues(topic)) {
             continue;
         }
 
@@ -114,6 +112,17 @@ pub(super) fn hold_on_restart(desired: &Desired, restart_changes_routes: bool) -
     let input = Input { restart_changes_routes, ..input(desired) };
     let message = format!("members restart when topic {} has its fixed queue list", input.hold_on_restart()?);
     Some(Waiting::pending(WaitReason::MovingKeys, message))
+}
+
+/// Returns a topic whose first list must be stored before the brokers stop.
+pub(super) fn hold_on_stop(desired: &Desired) -> Option<String> {
+    let input = Input { restart_changes_routes: stop_changes_routes(desired), ..input(desired) };
+    input.hold_on_restart().map(str::to_owned)
+}
+
+/// Broker groups return to the routes one by one when the cluster starts again.
+fn stop_changes_routes(desired: &Desired) -> bool {
+    desired.spec().stopped && desired.observed.topics.masters.len() > 1
 }
 
 /// Returns whether a broker group in this state accepts messages, apart from restarts.

@@ -175,6 +175,12 @@ pub(super) fn stopped_replicas(
         return current;
     }
 
+    if let Some(topic) = key_moves::hold_on_stop(desired) {
+        let message = format!("broker group {index} stops when topic {topic} has its fixed queue list");
+        outcome.waiting.push(Waiting::pending(WaitReason::Stopped, message));
+        return current;
+    }
+
     let is_flushed =
         permission_since(desired, members, index, READ_ONLY).is_some() && group.slaves_caught_up();
     if current == 0 || is_flushed || !group.master_is_ready() {

@@ -2,7 +2,7 @@
 //! topic that has no list yet.
 
 use super::topic::Topic;
-use super::{ChangeKind, Decision, Input, moves, target};
+use super::{Input, moves, target};
 use crate::observed::GroupState;
 
 /// Why a broker group must stay as it is.
@@ -45,7 +45,7 @@ impl Input<'_> {
     /// Returns a topic whose first list must be stored before a member restarts. One that waits for a member holds nothing
     /// back, because a restart may be what that member needs.
     pub(crate) fn hold_on_restart(&self) -> Option<&str> {
-        let is_due = |topic: &Topic| matches!(moves::decide(topic), Some(Decision::Change(change)) if change.kind == ChangeKind::Fix);
+        let is_due = |topic: &Topic| moves::decide(topic).is_some_and(|decision| decision.is_fix());
         self.topics().filter(|topic| topic.newest().is_none()).find(is_due).map(|topic| topic.name)
     }
 

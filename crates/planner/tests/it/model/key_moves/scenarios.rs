@@ -231,6 +231,23 @@ fn a_topic_without_consumers_gets_its_list_before_a_fixed_master_restarts() {
 }
 
 #[test]
+fn a_cluster_stops_only_when_a_topic_without_consumers_has_its_list() {
+    let mut scenario = Scenario { accepts_changes: false, ..Scenario::without_consumers() };
+    let mut stopped = scenario.world.manifest.cluster().clone();
+    stopped.spec.stopped = true;
+    scenario.world.manifest = manifest::load(&serde_json::to_string(&stopped).unwrap()).unwrap();
+    scenario.world.cluster.generation += 1;
+    let has_brokers = |scenario: &Scenario| scenario.world.pods.keys().any(|pod| pod.contains("-broker-"));
+
+    scenario.run();
+    assert!(has_brokers(&scenario));
+
+    scenario.accepts_changes = true;
+    scenario.run();
+    assert!(scenario.has_list() && !has_brokers(&scenario));
+}
+
+#[test]
 fn a_topic_that_is_consumed_on_any_master_or_declines_gets_no_list_in_a_scale_out() {
     let consumed = Scenario { awaits_consumers_on: &[1], ..Scenario::without_consumers() };
     let mut declining = Scenario::without_consumers();
