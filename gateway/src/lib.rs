@@ -9,6 +9,7 @@
 //! | `mqtt`, `amqp` | the protocols, which are independent of each other. `Mqtt` and `Amqp` hold their state |
 //! | `login` | authentication and authorization |
 //! | `send` | stores messages across a failover |
+//! | `producer` | the queues of a JMS connection |
 //! | `in_flight` | keeps a popped message invisible until it is settled |
 //! | `peer` | an accepted connection |
 //! | `state` | `Gateway`, the state that both protocols use |
@@ -30,6 +31,7 @@ mod mqtt;
 mod outages;
 mod peer;
 mod port;
+mod producer;
 mod run;
 mod send;
 mod server;

@@ -1,20 +1,20 @@
 //! Stores messages at least once. Unlike RocketMQ clients, MQTT and JMS clients do not resend, so a send that gets no
 //! response from a failing master is retried here with the same message id.
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use frontend::cluster::metadata::Topic;
+use frontend::cluster::server::numeric_field;
 use frontend::error::{Code, ResponseError, Result};
 use frontend::now_ms;
-use frontend::send::{Batch, store, store_listed};
+use frontend::send::{Batch, Choice, store, store_listed};
 use protocol::message::BatchItem;
-use protocol::properties::java_hash;
 use tokio::time::Instant;
 
 use crate::message::Outgoing;
 use crate::peer::Peer;
+use crate::producer::{self, Producer};
 use crate::state::Gateway;
 
 /// How long a broker's rejection is attributed to an outdated route and retried.
@@ -26,7 +26,7 @@ pub enum Key<'a> {
     /// A message group or an MQTT topic name. It has the queue that RocketMQ's proxy would choose.
     Message(&'a str),
     /// A JMS producer whose messages have no message group.
-    Producer(&'a str),
+    Producer(&'a Producer),
 }
 
 impl Peer {
@@ -41,7 +41,10 @@ impl Peer {
             .map(|Outgoing { body, properties }| BatchItem { flag: 0, body, properties })
             .collect();
         let (born_ms, bytes) = (now_ms(), &*self.bytes);
-        let (Key::Message(text) | Key::Producer(text)) = key;
+        let text = match key {
+            Key::Message(text) => text,
+            Key::Producer(producer) => &producer.key,
+        };
         let batch =
             Batch { topic, key: Some(text), affinity: None, sys_flag: 0, born_ms, items: &items, bytes };
         let sent = self.gateway.send_with_retry(&batch, key).await;
@@ -64,13 +67,9 @@ impl Gateway {
             let error = match self.cluster.topic(batch.topic).await {
                 Ok(topic) => {
                     let stored = match key {
-                        Key::Message(_) => store(&self.cluster, topic, batch, deadline).await,
-                        Key::Producer(_) if topic.list.is_some() => {
-                            Box::pin(store_listed(&self.cluster, batch, queue_of_producer, deadline)).await
-                        }
-                        Key::Producer(key) => {
-                            let part = queue_of_producer(&topic, key).map(|(broker, _)| topic.only(broker));
-                            store(&self.cluster, part.map_or(topic, Arc::new), batch, deadline).await
+                        Key::Message(_) => store(&self.cluster, topic, batch, deadline).await.map(drop),
+                        Key::Producer(producer) => {
+                            Box::pin(self.store_of(producer, &topic, batch, deadline)).await
                         }
                     };
                     let Err(error) = stored else { return Ok(()) };
@@ -98,17 +97,22 @@ impl Gateway {
         }
         Err(error)
     }
-}
 
-fn queue_of_producer<'t>(topic: &'t Topic, key: &str) -> Option<(&'t str, i32)> {
-    topic.queue_by_weight(key, |broker| weight(key, broker))
-}
+    async fn store_of(
+        &self,
+        producer: &Producer,
+        topic: &Topic,
+        batch: &Batch<'_>,
+        deadline: Instant,
+    ) -> Result<()> {
+        let earlier = producer.earlier_queue(batch.topic);
+        let choice = Choice {
+            queue_of: producer::queue_of,
+            earlier: earlier.as_ref().map(|(broker, id)| (&**broker, *id)),
+        };
+        let (broker, response) = store_listed(&self.cluster, batch, choice, deadline).await?;
 
-/// Rendezvous hashing. It must never change, or an upgrade would move producers past their unconsumed messages. The
-/// constants are those of SplitMix64.
-fn weight(key: &str, broker: &str) -> u64 {
-    let hash = u64::from(java_hash(key) as u32) << 32 | u64::from(java_hash(broker) as u32);
-    let hash = (hash ^ hash >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    let hash = (hash ^ hash >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
-    hash ^ hash >> 31
+        producer.on_stored(batch.topic, topic, (broker, numeric_field(&response, "queueId")? as i32));
+        Ok(())
+    }
 }

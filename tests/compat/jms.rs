@@ -75,8 +75,10 @@ fn jms_clients_work_unmodified() {
             &[("amqpInvisibleTimeMillis", "3000"), ("handshakeTimeoutMillis", "120000")],
         )
     });
-    let [c, d] =
-        [(); 2].map(|()| Gateway::start(&automatic.name_server(0), &[("handshakeTimeoutMillis", "120000")]));
+    let [c, d] = ["500", "5000"].map(|refresh| {
+        let settings = [("metadataRefreshMillis", refresh), ("handshakeTimeoutMillis", "120000")];
+        Gateway::start(&automatic.name_server(0), &settings)
+    });
     let patient = Gateway::start(&stalling.name_server(0), &[("handshakeTimeoutMillis", "120000")]);
 
     let plain = [
@@ -241,6 +243,7 @@ fn serve_outage(cluster: &Cluster, request: &[&str]) -> String {
             };
             return (0..4).map(end).sum::<i64>().to_string();
         }
+        ["suspend"] => freeze(cluster.gantry()),
         ["freeze", group] => freeze(cluster.process(&master(group)).unwrap()),
         ["kill", group] => {
             // Otherwise `gantry up` would restart the broker at once.

@@ -16,7 +16,7 @@ use crate::cluster::Cluster;
 use crate::cluster::metadata::Topic;
 use crate::cluster::server::{Failure, Request};
 use crate::error::{Code, ResponseError, Result};
-pub use listed::{QueueOf, store_listed};
+pub use listed::{Choice, store_listed};
 
 /// A user that buffers fewer bytes cannot fill the queue to a broker, so its sends skip the lookup of its share.
 const MIN_SHARED_BYTES: usize = 1 << 20;
@@ -48,7 +48,13 @@ pub async fn store(
     loop {
         if topic.list.is_some() {
             // Boxed, so that the sends of other topics stay small.
-            return Box::pin(store_listed(cluster, batch, Topic::queue_of, deadline)).await;
+            return Box::pin(store_listed(
+                cluster,
+                batch,
+                Choice { queue_of: Topic::queue_of, earlier: None },
+                deadline,
+            ))
+            .await;
         }
         let Some((broker, queue_id)) = choose(cluster, &topic, batch, &rejections) else {
             cluster.topics.mark_stale(name);

@@ -1,6 +1,7 @@
 //! Stores the messages of one connection, in order per topic and message group, and in batches when several are pending.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use frontend::error::{Code, ResponseError};
 use futures::future::join_all;
@@ -12,6 +13,7 @@ use super::endpoint::Delivery;
 use super::error::Error;
 use super::pending_send::PendingSend;
 use crate::peer::Peer;
+use crate::producer::Producer;
 use crate::send::Key;
 
 const MAX_BATCH_BYTES: usize = 256 << 10;
@@ -28,7 +30,7 @@ pub struct Stored {
 pub struct Sender {
     pub peer: Peer,
     /// Selects the queue of messages without a message group.
-    key: String,
+    producer: Arc<Producer>,
 }
 
 impl Sender {
@@ -40,7 +42,7 @@ impl Sender {
             Some(Caller::User(user)) => format!("{user}@{}", peer.source.to_canonical()),
             _ => peer.source.to_canonical().to_string(),
         };
-        Sender { peer, key }
+        Sender { peer, producer: Arc::new(Producer::new(key)) }
     }
 
     /// Stores incoming messages. Continues after the connection has closed, until all are stored.
@@ -63,7 +65,7 @@ impl Sender {
     pub async fn store(&self, sends: &[PendingSend]) -> Result<(), ResponseError> {
         let (peer, Some(first)) = (&self.peer, sends.first()) else { return Ok(()) };
         let messages = Vec::from_iter(sends.iter().map(|send| send.message.clone()));
-        let key = first.group().map_or(Key::Producer(&self.key), Key::Message);
+        let key = first.group().map_or(Key::Producer(&self.producer), Key::Message);
         let send = || peer.send(&first.topic, key, &messages);
         match send().await {
             Err(error) if error.code == Code::TopicNotFound => {

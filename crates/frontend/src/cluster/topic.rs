@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use protocol::bodies::route::{QueueData, TopicRouteData};
 use protocol::bodies::topic_config::{MESSAGE_TYPE, TopicConfig, perm};
 use protocol::properties::java_hash;
-use queue_list::{LayoutState, QueueList};
+use queue_list::{LayoutState, QueueList, declared};
 use tokio::time::Instant;
 
 pub struct Topic {
@@ -154,10 +154,14 @@ impl Topic {
         brokers
     }
 
-    /// Returns the queues of one broker group, for a topic without a list.
-    pub fn only(&self, broker: &str) -> Topic {
-        let brokers = self.brokers.iter().filter(|known| known.broker_name == broker).cloned().collect();
-        Topic::new(brokers, None, 0)
+    /// Returns whether producers may choose a queue, whether it is available or not.
+    pub fn has_write_queue(&self, queue: (&str, i32)) -> bool {
+        self.writable.iter().any(|known| self.named(known) == queue)
+    }
+
+    /// Returns whether the topic's settings say that the order of its messages does not matter.
+    pub fn declines_order(&self) -> bool {
+        declared::ordered(&self.config.attributes) == Some(false)
     }
 
     /// Returns the readable broker groups.

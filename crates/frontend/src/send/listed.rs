@@ -21,8 +21,24 @@ const MAX_ROUTE_AGE: Duration = Duration::from_millis(100);
 /// How often a waiting send reads the cached route.
 const ROUTE_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Returns the broker group and the queue id of a key.
-pub type QueueOf = for<'t> fn(&'t Topic, &str) -> Option<(&'t str, i32)>;
+/// How the queue of a batch with a key is chosen.
+#[derive(Clone, Copy)]
+pub struct Choice<'a> {
+    /// Returns the broker group and the queue id of a key.
+    pub queue_of: for<'t> fn(&'t Topic, &str) -> Option<(&'t str, i32)>,
+    /// The queue that has the sender's earlier messages. It applies until it is closed on purpose.
+    pub earlier: Option<(&'a str, i32)>,
+}
+
+impl<'a> Choice<'a> {
+    fn queue(self, cluster: &Cluster, topic: &'a Topic, key: &str) -> Option<(&'a str, i32)> {
+        // A route without a list omits a broker group that is down.
+        let is_down =
+            |broker| topic.list.is_none() && !(topic.is_on(broker) && cluster.master(broker).is_some());
+        let earlier = self.earlier.filter(|queue| topic.has_write_queue(*queue) || is_down(queue.0));
+        earlier.or_else(|| (self.queue_of)(topic, key))
+    }
+}
 
 /// Why no queue has stored a batch.
 enum Rejection {
@@ -30,20 +46,20 @@ enum Rejection {
     Permanent(ResponseError),
 }
 
-/// Like [`store`](super::store), for a topic with a list and with any rule for keys.
+/// Like [`store`](super::store), for a topic with a list, or for a sender with its own rule for keys.
 ///
 /// # Errors
 /// `ProxyTimeout`, which clients retry, if the queue is still unavailable at the deadline.
 pub async fn store_listed(
     cluster: &Arc<Cluster>,
     batch: &Batch<'_>,
-    queue_of: QueueOf,
+    choice: Choice<'_>,
     deadline: Instant,
 ) -> Result<(String, Response)> {
     let mut backoff = cluster.backoff(deadline);
     loop {
         let topic = cluster.topic(batch.topic).await?;
-        let reason = match try_queues(cluster, &topic, batch, queue_of, deadline).await {
+        let reason = match try_queues(cluster, &topic, batch, choice, deadline).await {
             Ok(stored) => return Ok(stored),
             Err(Rejection::Permanent(error)) => return Err(error),
             Err(Rejection::Temporary(reason)) => reason,
@@ -62,13 +78,14 @@ async fn try_queues(
     cluster: &Cluster,
     topic: &Topic,
     batch: &Batch<'_>,
-    queue_of: QueueOf,
+    choice: Choice<'_>,
     deadline: Instant,
 ) -> Result<(String, Response), Rejection> {
     let revision = topic.list.as_ref().and_then(|list| Some((REVISION_FIELD, list.revision.as_deref()?)));
     let mut skipped = Skipped::default();
-    let mut next =
-        batch.key.map_or_else(|| any_queue(cluster, topic, batch, &skipped), |key| queue_of(topic, key));
+    let mut next = batch
+        .key
+        .map_or_else(|| any_queue(cluster, topic, batch, &skipped), |key| choice.queue(cluster, topic, key));
     let mut temporary = None;
     let mut permanent: Option<ResponseError> = None;
 

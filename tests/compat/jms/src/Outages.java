@@ -7,6 +7,8 @@ public class Outages extends Checks {
     private static final int PRODUCERS = 8;
     /** A late broker group is read from five seconds before a subscription's start. */
     private static final long CLOCK_SKEW_MS = 5000;
+    /** Longer than gateway C keeps a route. */
+    private static final long ROUTE_TIME_MS = 1500;
     private final ExecutorService threads = Executors.newCachedThreadPool();
     private final List<JMSContext> producers = new ArrayList<>();
     /** The texts whose sends have returned, in the order of each producer. */
@@ -18,6 +20,48 @@ public class Outages extends Checks {
 
     public void clientsContinueInOrderWhileABrokerGroupIsKilled() throws Exception {
         continueWithout("kill", 0);
+    }
+
+    public void connectionsKeepTheirQueuesInAnOutageBeforeTheTopicHasItsList() throws Exception {
+        String unused = name + "-unused";
+        for (String place : List.of(name + " 0", name + " 1", unused + " 0", unused + " 1")) ask("automatic topic " + place + " 6");
+        for (String topic : List.of(name, unused)) until("its route", () -> ask("automatic groups " + topic).equals("2"));
+        for (int i = 0; i < PRODUCERS; i++) producers.add(open(C + "?jms.clientID=producer-" + i));
+        Runnable sendToUnused = () -> producers.forEach(jms -> jms.createProducer().send(jms.createQueue(unused), "x"));
+
+        List<Future<?>> sending = new ArrayList<>();
+        int continuing;
+        ask("automatic suspend");
+        try {
+            sendEach(producers, "before", 1);
+            continuing = Integer.parseInt(ask("automatic stored " + name + " 1"));
+            equal(true, continuing < PRODUCERS);
+            ask("automatic kill 0");
+            until("the broker group to leave the route", () -> ask("automatic groups " + name).equals("1"));
+            for (JMSContext jms : producers) sending.add(threads.submit(() -> sendEach(List.of(jms), "during", 1)));
+            // A gateway that moves producers does so with its next route.
+            Thread.sleep(ROUTE_TIME_MS);
+        } finally {
+            ask("automatic recover 0");
+        }
+        for (var one : sending) one.get();
+        equal("" + 2 * continuing, ask("automatic stored " + name + " 1"));
+
+        // The other topic gets its first messages during an outage, and its list afterwards.
+        ask("automatic kill 0");
+        try {
+            until("the broker group to leave the route", () -> ask("automatic groups " + unused).equals("1"));
+            sendToUnused.run();
+        } finally {
+            ask("automatic recover 0");
+        }
+        until("the topic to get its queue list", () -> ask("automatic listed " + unused).equals("true"));
+        // The first of these sends makes the gateway fetch the route.
+        for (int i = 0; i < 2; i++) {
+            Thread.sleep(ROUTE_TIME_MS);
+            sendToUnused.run();
+        }
+        equal("" + 3 * PRODUCERS, ask("automatic stored " + unused + " 1"));
     }
 
     /** Qpid JMS with a failover URL would report a closed connection as a rollback. */
