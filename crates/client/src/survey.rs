@@ -25,8 +25,7 @@ pub async fn system_topics(client: &Client) -> Result<BTreeSet<String>, RequestE
 
 /// Returns the offset range of each queue of a topic. Empty if the broker does not have the topic.
 pub async fn queues(client: &Client, topic: &str) -> Result<BTreeMap<i32, TopicOffset>, RequestError> {
-    let table = topic_stats(client, topic).await?;
-    Ok(table.offset_table.into_iter().map(|(queue, offsets)| (queue.queue_id, offsets)).collect())
+    Ok(topic_stats(client, topic).await?.into_queues())
 }
 
 /// Returns a broker's statistics of a topic. Empty if it does not have the topic.

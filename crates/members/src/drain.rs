@@ -142,8 +142,11 @@ pub(crate) async fn take_snapshot(
     });
     let counted = Vec::from_iter(counted);
     let stats =
-        try_join_limited(counted.iter().map(|config| survey::queues(&master, &config.topic_name))).await?;
-    for (config, queues) in counted.iter().zip(&stats) {
+        try_join_limited(counted.iter().map(|config| survey::topic_stats(&master, &config.topic_name)))
+            .await?;
+    for (config, stats) in counted.iter().zip(stats) {
+        snapshot.kept_for_first_group.extend(stats.awaits_first_group.then(|| config.topic_name.clone()));
+        let queues = &stats.into_queues();
         snapshot.topics.insert(config.topic_name.clone(), topic(config, queues));
         snapshot.last_stored_ms.insert(config.topic_name.clone(), first_readers::last_stored_ms(queues));
     }

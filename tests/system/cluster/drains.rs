@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::io::{Read, Write};
 use std::net::TcpStream;
+use std::sync::Arc;
 
 use ::members::documents::{Session, Target};
 use ::members::{DrainTarget, Group, Master, Members, MetadataCopy, NameServer, RemoteMembers};
@@ -16,8 +17,11 @@ use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
+use protocol::message::NewRecord;
 use protocol::requests::{EncodeExt, Fields, NoFields};
 use rustix::process::Signal;
+use store::disk::real::RealDisk;
+use store::{Batch, Store, StoreConfig};
 use testkit::ports::reserve;
 use testkit::wait::until;
 use tests::cluster::Cluster;
@@ -98,6 +102,46 @@ fn drain_is_blocked_by_consumer_lag_and_writable_routes() {
     let elsewhere = Master { address: cluster.broker(1), ..draining.master.clone() };
     let facts = client.drain(&DrainTarget { master: elsewhere, ..draining });
     assert_eq!(facts, Observation::Unknown, "another broker has the address");
+}
+
+#[test]
+fn drain_waits_for_the_first_consumer_group_of_expired_messages_unless_their_topic_names_a_retention() {
+    let config = &[("cleanFileForciblyEnable", "false"), ("mappedFileSizeCommitLog", "16MiB")];
+    let mut cluster = Cluster::start("drains", &Options { groups: 2, config, ..Options::default() });
+    let put_topic = |cluster: &Cluster, attributes| {
+        let queues = [("readQueueNums", "1"), ("writeQueueNums", "1"), ("perm", "6")];
+        let fields = [&queues[..], &[("topic", TOPIC), ("attributes", attributes)]].concat();
+        let mut broker = Connection::connect(&cluster.broker(0)).expect("the broker serves");
+        succeed(&mut broker, RequestCode::UPDATE_AND_CREATE_TOPIC, &Fields(&fields), b"");
+    };
+    let idle = |cluster: &Cluster| {
+        let drain = until("a count", || BlockingMembers::new().drain(&draining(cluster)).known().cloned());
+        Vec::from_iter(drain.idle.into_iter().map(|idle| (idle.reader, idle.remaining)))
+    };
+
+    put_topic(&cluster, "");
+    assert!(cluster.stop());
+    let directory = cluster.data().join(cluster.broker_member(0)).join("store");
+    let store = Store::open(
+        StoreConfig { segment_bytes: 16 << 20, ..StoreConfig::new(directory) },
+        Arc::new(RealDisk),
+    )
+    .unwrap();
+    let mut batch = Batch::default();
+    batch.push(
+        store.queue_or_create(TOPIC, 0).unwrap(),
+        &NewRecord::of(TOPIC, 0, b"x"),
+        0,
+        std::iter::empty(),
+    );
+    store.append(&mut batch, store.now_ms() - 4 * 86_400_000).unwrap();
+    store.close();
+    drop(store);
+    cluster.restart();
+
+    assert_eq!(idle(&cluster), [(ReaderId::FirstOfTopic(TOPIC.to_owned()), 1)]);
+    put_topic(&cluster, "+reserve.time=72");
+    assert_eq!(idle(&cluster), []);
 }
 
 #[test]

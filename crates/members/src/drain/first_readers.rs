@@ -2,12 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::{Client, now_ms, replica, survey};
+use client::{Client, now_ms, replica};
 use protocol::bodies::stats::TopicOffset;
 
 use super::QueryError;
 use super::remaining::Snapshot;
-use crate::try_join_limited;
 
 const HOUR_MS: i64 = 3_600_000;
 
@@ -22,13 +21,10 @@ pub(crate) async fn awaited(snapshot: &Snapshot, master: &Client) -> Result<BTre
 
     let settings = replica::settings(master).await?;
     let hours = settings.get("fileReservedTime").and_then(|hours| hours.parse().ok());
-    let (mut awaited, expired): (BTreeSet<_>, BTreeSet<_>) =
-        topics.into_iter().partition(|name| may_be_unexpired(snapshot, name, hours));
-
-    let stats = try_join_limited(expired.iter().map(|name| survey::topic_stats(master, name))).await?;
-    let kept = expired.into_iter().zip(stats).filter(|(_, stats)| stats.awaits_first_group);
-    awaited.extend(kept.map(|(name, _)| name));
-    Ok(awaited)
+    topics.retain(|name| {
+        snapshot.kept_for_first_group.contains(name) || may_be_unexpired(snapshot, name, hours)
+    });
+    Ok(topics)
 }
 
 /// Returns whether a topic may have a message within the retention. RocketMQ 4 reports no store time for a read-only queue.

@@ -49,6 +49,8 @@ pub(crate) struct Snapshot {
     pub(crate) offsets: BTreeMap<String, BTreeMap<i32, i64>>,
     /// By topic, the store time of the last message in each queue that has messages. It is 0 if it is unknown.
     pub(crate) last_stored_ms: BTreeMap<String, Vec<i64>>,
+    /// The topics whose messages do not expire before they have a consumer group.
+    pub(crate) kept_for_first_group: BTreeSet<String>,
     /// The broker's counts of lost messages, by `topic@group`.
     pub(crate) losses: BTreeMap<String, Losses>,
     /// The number of unacknowledged messages in lite topics, by `parent@group`.

@@ -52,6 +52,13 @@ pub struct TopicStatsTable {
     pub awaits_first_group: bool,
 }
 
+impl TopicStatsTable {
+    /// Returns the offsets by queue id, for a response of one broker.
+    pub fn into_queues(self) -> BTreeMap<i32, TopicOffset> {
+        self.offset_table.into_iter().map(|(queue, offsets)| (queue.queue_id, offsets)).collect()
+    }
+}
+
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct TopicOffset {
