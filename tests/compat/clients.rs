@@ -41,6 +41,11 @@ fn failover_serves_5_3_and_its_admin_tools() {
 }
 
 #[test]
+fn a_lite_pull_consumer_misses_nothing_since_its_start_on_an_old_topic() {
+    check_with("one-master", "old-topics", "5.3.3", &[("newTopicMillis", "0")]);
+}
+
+#[test]
 #[ignore = "other tests have this client and this cluster; make chaos runs it"]
 fn one_master_serves_4_9() {
     check("one-master", "core,features", "4.9.8");
@@ -60,11 +65,15 @@ fn async_replication_serves_5_3() {
 
 /// The groups `mqadmin` and `mqadmin-controller` change their cluster, so they must be the last of `groups`.
 fn check(cluster: &str, groups: &str, client: &str) {
+    check_with(cluster, groups, client, SETTINGS);
+}
+
+fn check_with(cluster: &str, groups: &str, client: &str, settings: &[(&str, &str)]) {
     let groups = var("CLIENTS_GROUP").unwrap_or_else(|_| groups.to_owned());
     let client = var("CLIENTS_VERSION").unwrap_or_else(|_| client.to_owned());
     // One client gets the POP retry topics that brokers use with access control.
     let settings =
-        [SETTINGS, &[("enableRetryTopicV2", if client == "5.3.3" { "true" } else { "false" })]].concat();
+        [settings, &[("enableRetryTopicV2", if client == "5.3.3" { "true" } else { "false" })]].concat();
     assert!(acceptance::passes_on(cluster, &settings, |cluster| {
         let inner = cluster.inner_user();
         let mut run = script("compat/clients/run");

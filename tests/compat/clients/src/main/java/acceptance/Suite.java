@@ -60,13 +60,14 @@ final class Suite {
         TimerCancellation.register(r);
         Compat.register(r);
         Archived.register(r);
+        OldTopics.register(r);
         BehindProxy.register(r);
     }
 
-    /** The groups of mqadmin disturb other users of a cluster, and those of the archive and the proxy need a prepared one, so `all` omits them. */
+    /** The groups of mqadmin disturb other users of a cluster, and those of the archive, old topics and the proxy need a prepared one, so `all` omits them. */
     static List<String> groups(String name) {
         List<String> all = List.of("core", "features", "admin", "new");
-        return name.equals("all") ? all : all.contains(name) || name.matches("mqadmin(-controller)?|archive(-fill)?|proxy") ? List.of(name) : List.of();
+        return name.equals("all") ? all : all.contains(name) || name.matches("mqadmin(-controller)?|archive(-fill)?|old-topics|proxy") ? List.of(name) : List.of();
     }
 
     static int width(String group) {
