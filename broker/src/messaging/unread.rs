@@ -96,6 +96,8 @@ enum Kind {
     Subscribers,
     /// The group that the topic has yet to get.
     First,
+    /// The same in a topic of the brokers, or one that was deleted.
+    FirstOfInternal,
     /// A group that was deleted without its offsets.
     Deleted,
     OwnOffsets,
@@ -104,7 +106,7 @@ enum Kind {
 impl Kind {
     /// Returns whether messages stay until they are read, and not only until they expire.
     fn is_awaited(self) -> bool {
-        !matches!(self, Kind::Deleted | Kind::OwnOffsets)
+        !matches!(self, Kind::FirstOfInternal | Kind::Deleted | Kind::OwnOffsets)
     }
 }
 
@@ -145,7 +147,7 @@ impl Reader {
             Kind::Group => Holder::Group { group, topic },
             Kind::Left | Kind::Deleted => Holder::FormerGroup { group, topic },
             Kind::Subscribers => Holder::Subscriber { topic },
-            Kind::First => Holder::NoGroup { topic },
+            Kind::First | Kind::FirstOfInternal => Holder::NoGroup { topic },
             Kind::OwnOffsets => Holder::OwnOffsets { group, topic },
         }
     }
@@ -205,8 +207,7 @@ impl<'a> Pass<'a> {
         let mut readers = self.groups(topic);
         readers.retain(|reader| !lite_groups.contains(&reader.group));
 
-        let has_no_group = readers.is_empty() && lite_groups.is_empty() && expects_readers(catalog, topic);
-        readers.extend(other_readers(catalog, topic, has_no_group));
+        readers.extend(other_readers(catalog, topic, readers.is_empty() && lite_groups.is_empty()));
 
         let in_use = config.as_deref().map_or(i32::MAX, queues_in_use);
         for queue in &queues {
@@ -222,11 +223,7 @@ impl<'a> Pass<'a> {
 
             awaited = oldest(awaited, unread(last_of(catalog, queue, readers.iter().filter(is_awaited)))?);
             let others = readers.iter().filter(|reader| !reader.kind.is_awaited());
-            let unexpired = if has_no_group {
-                unread_at(queue, 0, || Holder::NoGroup { topic: topic.to_string() })?
-            } else {
-                unread(last_of(catalog, queue, others))?
-            };
+            let unexpired = unread(last_of(catalog, queue, others))?;
             self.survey.unexpired = oldest(self.survey.unexpired.take(), unexpired);
         }
 
@@ -373,8 +370,10 @@ fn other_readers(
 ) -> impl Iterator<Item = Reader> + use<> {
     let positions = Some(catalog.subscribers.positions(topic)).filter(|queues| !queues.is_empty());
     let subscribers = positions.map(|queues| Reader::without_group(Kind::Subscribers, queues));
-    let awaits_group = has_no_group && needs_group(catalog, topic);
-    subscribers.into_iter().chain(awaits_group.then(|| Reader::without_group(Kind::First, Queues::default())))
+
+    let kind = if needs_group(catalog, topic) { Kind::First } else { Kind::FirstOfInternal };
+    let is_expected = has_no_group && expects_readers(catalog, topic);
+    subscribers.into_iter().chain(is_expected.then(|| Reader::without_group(kind, Queues::default())))
 }
 
 /// Returns the reader that is furthest behind in a queue, with its position.
