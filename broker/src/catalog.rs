@@ -3,6 +3,7 @@
 //! | Module | Purpose |
 //! |---|---|
 //! | [`ordered_use`] | marks the topics whose clients depend on their order |
+//! | [`handover`] | facts that a master leaves for the next one |
 //! | `changes`, [`replay`] | changes of the tables on a master, and on a replica that applies them from the log |
 //! | [`limits`], [`paused_queues`], [`stats`] | bounds of the tables, queues whose keys move, and recent traffic |
 //! | [`state`] | the [`state::Catalog`], which holds the tables |
@@ -10,6 +11,7 @@
 //! | [`tables`] | one file per table |
 
 mod changes;
+pub mod handover;
 pub mod limits;
 pub mod metadata;
 pub mod ordered_use;

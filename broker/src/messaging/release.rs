@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use protocol::bodies::disk_usage::Released;
 use protocol::reasons::Holder;
+use protocol::requests::SUBSCRIBER_EXPIRY;
 use store::RoleGeneration;
 use store::retention::Timing;
 use tracing::debug;
@@ -20,6 +21,7 @@ use super::pop_state::checkpoint::snapshot_position;
 use super::pop_state::safe_offset;
 use super::subsystems::Subsystems;
 use super::unread::{self, Unread};
+use crate::catalog::handover::Fact;
 use crate::catalog::tables::holds::Findings;
 use crate::log::role::Role;
 
@@ -36,6 +38,8 @@ pub struct Passes(Mutex<Memory>);
 #[derive(Default)]
 struct Memory {
     generation: RoleGeneration,
+    /// Until when the JMS subscribers of the previous master may still report their positions. Set by the first pass.
+    subscribers_due_ms: Option<i64>,
     /// The MQTT sessions of other broker groups have read the log before this physical offset.
     remote_end: u64,
     /// The dead letters before this physical offset have durable copies.
@@ -90,6 +94,13 @@ fn release_on_master(
         *memory = Memory { generation, ..Memory::default() };
     }
 
+    if awaits_subscribers(subsystems, memory, now_ms) {
+        store.explain_fullness(
+            "JMS subscribers have yet to report their positions to the new master".to_owned(),
+        );
+        return Ok(Released::default());
+    }
+
     // Read first, so that messages that arrive during the pass come after it.
     let end = store.segment_start(store.readable_end());
     if end == 0 {
@@ -140,6 +151,19 @@ fn release_on_master(
 
     // A broker that has lost its role meanwhile may have seen only a part of the readers.
     Ok(if generation == store.role_generation() { released } else { Released::default() })
+}
+
+/// Returns whether subscribers of the previous master may be unknown here, and tells the next master about the present ones.
+fn awaits_subscribers(subsystems: &Subsystems, memory: &mut Memory, now_ms: i64) -> bool {
+    let due_ms = *memory.subscribers_due_ms.get_or_insert_with(|| {
+        let had_any = Fact::HasSubscribers.get(subsystems).is_some();
+        if had_any { now_ms + SUBSCRIBER_EXPIRY.as_millis() as i64 } else { i64::MIN }
+    });
+
+    let is_waiting = now_ms < due_ms;
+    let has_any = is_waiting || !subsystems.subscribers.is_empty();
+    Fact::HasSubscribers.set(subsystems, has_any.then_some(""));
+    is_waiting
 }
 
 /// Returns what the MQTT sessions that another broker group stores have yet to read.

@@ -16,6 +16,7 @@ use protocol::bodies::disk_usage::DiskUsage;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message::NewRecord;
 use protocol::reasons::{Holder, Warning};
+use protocol::requests::SUBSCRIBER_EXPIRY;
 use store::disk::real::RealDisk;
 use store::retention::Timing;
 use store::{Batch, Store};
@@ -184,6 +185,29 @@ async fn messages_stay_until_each_jms_subscriber_has_pulled_them() {
 
         delete_expired(&mut wire).await;
         assert_eq!(bounds(&mut wire, "T").await, left, "subscriber {subscriber} at {offset}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_next_master_deletes_nothing_until_jms_subscribers_can_have_reported() {
+    let dir = tempfile::tempdir().unwrap();
+    let member = start_without_group(dir.path()).await;
+    member.broker.offsets.set("G", "T", 0, 50);
+    let mut pull = with(pull_fields("T", "0", "*", "0"), "consumerGroup", "TOOLS_CONSUMER");
+    pull.push(("subscriber", "1"));
+    let mut wire = member.connect().await;
+    wire.call(RequestCode::PULL_MESSAGE, &pull, b"").await;
+    delete_expired(&mut wire).await;
+    member.stop().await;
+
+    let member = Member::start(dir.path(), &SMALL).await;
+    let passes = release::Passes::default();
+    let began_ms = now_ms();
+    let expiry_ms = SUBSCRIBER_EXPIRY.as_millis() as i64;
+    for (after_ms, left) in [(0, 0..50), (expiry_ms - 1, 0..50), (expiry_ms, 50..50)] {
+        let pass = || release::run(&member.broker, &passes, Timing::Now, began_ms + after_ms);
+        tokio::task::block_in_place(pass).unwrap();
+        assert_eq!(bounds(&mut member.connect().await, "T").await, left, "after {after_ms} ms");
     }
 }
 

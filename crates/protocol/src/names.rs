@@ -26,8 +26,6 @@ pub const TIMER_TOPIC: &str = "rmq_sys_wheel_timer";
 pub const METADATA_TOPIC: &str = "rmq_sys_gantry_metadata";
 /// The group under which a Gantry slave records how far it has applied [`METADATA_TOPIC`].
 pub const METADATA_GROUP: &str = "CID_RMQ_SYS_GANTRY_METADATA";
-/// Followed by the name of the broker group that stores MQTT sessions, a group that marks it in the offsets of the others.
-pub const MQTT_HOME_PREFIX: &str = "CID_RMQ_SYS_GANTRY_MQTT_HOME_";
 /// Checkpoint records of a Gantry master's progress with scheduled messages. Not accessible to clients.
 pub const PROGRESS_TOPIC: &str = "rmq_sys_gantry_progress";
 /// Pointers to the messages of lite topics, with one queue per lite topic. Not accessible to clients.

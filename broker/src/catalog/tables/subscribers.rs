@@ -47,6 +47,11 @@ impl Subscribers {
         lowest
     }
 
+    /// Returns whether no subscriber has a position.
+    pub fn is_empty(&self) -> bool {
+        self.0.lock().is_empty()
+    }
+
     /// Removes the positions of closed subscribers.
     pub fn expire(&self, now: Instant) {
         self.0

@@ -8,14 +8,13 @@ use std::time::{Duration, Instant};
 use client::mqtt;
 use futures::future::join_all;
 use protocol::mqtt::{Backlog, ReadFrom};
-use protocol::names::{MQTT_HOME_PREFIX, MQTT_JOURNAL_TOPIC};
 use protocol::reasons::Holder;
 use tokio::time::sleep;
 
 use super::{MqttContext, Unread, backlog};
 use crate::base::clock::blocking;
 use crate::base::error::ResponseError;
-use crate::base::offsets::key;
+use crate::catalog::handover::Fact;
 use crate::catalog::state::Catalog;
 use crate::log::peers::{MASTERS_PER_ROUND, Peers};
 
@@ -44,22 +43,12 @@ impl Home {
     /// Returns the home group that an earlier master has recorded. After a restart of the cluster, the name servers may
     /// not list it yet.
     fn load(catalog: &Catalog) -> Option<Home> {
-        let groups = catalog.offsets.groups_of(MQTT_JOURNAL_TOPIC);
-        let name = groups.iter().find_map(|group| group.strip_prefix(MQTT_HOME_PREFIX))?;
-        Some(Home { name: name.to_owned(), seen_at: Instant::now() })
+        Some(Home { name: Fact::MqttHome.get(catalog)?, seen_at: Instant::now() })
     }
 
-    /// Records the home group as a consumer offset, which is persisted and replicated, and which retention cannot delete.
     fn save(catalog: &Catalog, home: Option<&Home>) {
-        let group = |home: &Home| format!("{MQTT_HOME_PREFIX}{}", home.name);
-        let wanted = home.filter(|home| home.seen_at.elapsed() < MAX_ABSENCE).map(group);
-        let recorded = Home::load(catalog).as_ref().map(group);
-        if wanted == recorded {
-            return;
-        }
-
-        recorded.inspect(|group| catalog.offsets.remove_key(&key(MQTT_JOURNAL_TOPIC, group)));
-        wanted.inspect(|group| catalog.offsets.set(group, MQTT_JOURNAL_TOPIC, 0, 0));
+        let recent = home.filter(|home| home.seen_at.elapsed() < MAX_ABSENCE);
+        Fact::MqttHome.set(catalog, recent.map(|home| home.name.as_str()));
     }
 }
 

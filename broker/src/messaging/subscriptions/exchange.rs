@@ -19,6 +19,7 @@ use tracing::debug;
 
 use super::start_time;
 use crate::base::clock::{blocking, now_ms};
+use crate::catalog::handover::Fact;
 use crate::catalog::state::Catalog;
 use crate::catalog::tables::topics::Created;
 use crate::log::peers::{MASTERS_PER_ROUND, Peers};
@@ -75,7 +76,8 @@ enum Responded {
 /// Copies start times until it is cancelled.
 pub async fn run(catalog: &Catalog, peers: &Peers) {
     let began = Instant::now();
-    let mut informed_ms = now_ms();
+    let inherited_ms = Fact::CutOffSince.get(catalog).and_then(|text| text.parse().ok());
+    let mut informed_ms = inherited_ms.unwrap_or_else(now_ms);
     catalog.uninformed.set(Some(informed_ms));
 
     let mut sources = Sources::default();
@@ -98,10 +100,14 @@ pub async fn run(catalog: &Catalog, peers: &Peers) {
 
         is_waiting = responded != Responded::All && began.elapsed() < MAX_WAIT;
         let is_cut_off = responded == Responded::Nobody && catalog.live.load().expects_other_groups;
-        if is_waiting || is_cut_off {
+        if is_cut_off {
+            catalog.uninformed.set(Some(informed_ms));
+            Fact::CutOffSince.set(catalog, Some(&informed_ms.to_string()));
+        } else if is_waiting {
             catalog.uninformed.set(Some(informed_ms));
         } else {
             informed_ms = round_ms;
+            Fact::CutOffSince.set(catalog, None);
             catalog.uninformed.set(None);
         }
 
@@ -299,20 +305,30 @@ mod tests {
     use crate::testing::broker;
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-    async fn a_master_stays_uninformed_while_none_of_the_other_broker_groups_is_registered() {
-        for expects_others in [true, false] {
-            let dir = tempfile::tempdir().unwrap();
-            let settings = [("expectsOtherGroups", &*expects_others.to_string())];
+    async fn masters_stay_uninformed_while_none_of_the_other_broker_groups_is_registered() {
+        let dir = tempfile::tempdir().unwrap();
+        // Runs the first round of a master, which ends at once without name servers. Returns the start of a new group, and
+        // when the round ended.
+        let start_of_next_master = async |expects_others: &str| {
+            let settings = [("expectsOtherGroups", expects_others)];
             let broker = broker::open(dir.path(), Arc::new(MemoryDisk::new(64 << 20)), &settings);
-
-            // Without name servers, the first round ends at once.
             assert_eq!(run(&broker, &Peers::new(broker.client_options())).now_or_never(), None);
+            broker.persist_offsets().unwrap();
+
             let ended_ms = now_ms();
             while now_ms() == ended_ms {
                 sleep(Duration::from_millis(1)).await;
             }
-            assert_eq!(broker.uninformed.new_start_ms() <= ended_ms, expects_others);
-        }
+            (broker.uninformed.new_start_ms(), ended_ms)
+        };
+
+        let (first_ms, ended_ms) = start_of_next_master("true").await;
+        assert!(first_ms <= ended_ms);
+        assert_eq!(start_of_next_master("true").await.0, first_ms, "its successor knows no more");
+
+        let (informed_ms, ended_ms) = start_of_next_master("false").await;
+        assert!(informed_ms > ended_ms);
+        assert!(start_of_next_master("true").await.0 >= informed_ms);
     }
 
     #[test]
