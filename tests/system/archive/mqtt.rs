@@ -47,6 +47,11 @@ impl Unfinished {
         assert_eq!(device.receive().payload, "acknowledged");
         let in_flight = device.peek();
         device.disconnect();
+        // The socket closes before the acknowledgement is stored. The next connection waits for that.
+        let mut device = resumed(gateway, &name("device"));
+        assert_eq!(device.peek(), Publish { dup: true, ..in_flight.clone() });
+        device.disconnect();
+
         assert_eq!(sender.request(at_qos_2(message(&name("in/a"), "offline"), 7)), ("PUBREC", 0));
         gateway.kill();
         Unfinished { prefix, in_flight }
