@@ -108,8 +108,16 @@ const SCENARIOS: &[Scenario] = &[
     Scenario { name: PAUSES, round: 13, run: lost_node::table },
 ];
 
-/// Too long for every run: `E2E` has to name them.
+/// `E2E` has to name these, as `make chaos` does.
 const ON_REQUEST: &[&str] = &[
+    // `failover` and `lost-node` have most of these faults in the default mode, and the planner's model kills operators.
+    "kills",
+    "drains",
+    // `stored-defaults` makes the same change of mode.
+    "migration",
+    // `examples` starts clusters too.
+    "ready",
+    // Too long for every run.
     "migrate",
     "takeover",
     "production",
