@@ -118,9 +118,9 @@ impl Input<'_> {
 }
 
 impl Decision {
-    /// Returns whether it stores a topic's first list.
-    pub(crate) fn is_fix(&self) -> bool {
-        matches!(self, Decision::Change(change) if change.kind == ChangeKind::Fix)
+    /// Returns whether it stores the list that producers already use on broker groups that lack it.
+    pub(crate) fn stores_current_list(&self) -> bool {
+        matches!(self, Decision::Change(ListChange { kind: ChangeKind::Fix | ChangeKind::Copy, .. }))
     }
 }
 

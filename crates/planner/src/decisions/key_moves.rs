@@ -25,7 +25,7 @@ use crate::topology::READ_WRITE;
 const MAX_TOPICS_PER_STEP: usize = 16;
 
 /// Plans the changes of queue lists, and reports what moves wait for. A paused cluster only finishes the moves that
-/// have closed queues, and one that stops only stores first lists.
+/// have closed queues, and one that stops only stores the current lists.
 pub(crate) fn plan(desired: &Desired, outcome: &mut Outcome) -> Vec<Step> {
     let is_stopping = desired.spec().stopped;
     let mut changes: BTreeMap<ChangeKind, Vec<ListChange>> = BTreeMap::new();
@@ -35,7 +35,9 @@ pub(crate) fn plan(desired: &Desired, outcome: &mut Outcome) -> Vec<Step> {
     let restart_changes_routes = outcome.rollout.changes_routes || stop_changes_routes(desired);
     let input = Input { restart_changes_routes, ..input(desired) };
     for (topic, decision) in input.decide() {
-        if (is_stopping && !decision.is_fix()) || (desired.is_paused() && !input.has_closed_queues(topic)) {
+        if (is_stopping && !decision.stores_current_list())
+            || (desired.is_paused() && !input.has_closed_queues(topic))
+        {
             continue;
         }
 
@@ -114,10 +116,11 @@ pub(super) fn hold_on_restart(desired: &Desired, restart_changes_routes: bool) -
     Some(Waiting::pending(WaitReason::MovingKeys, message))
 }
 
-/// Returns a topic whose first list must be stored before the brokers stop.
+/// Returns a topic whose list some broker group must store before the brokers stop.
 pub(super) fn hold_on_stop(desired: &Desired) -> Option<String> {
     let input = Input { restart_changes_routes: stop_changes_routes(desired), ..input(desired) };
-    input.hold_on_restart().map(str::to_owned)
+    let due = input.decide().into_iter().find(|(_, decision)| decision.stores_current_list());
+    due.map(|(topic, _)| topic.to_owned())
 }
 
 /// Broker groups return to the routes one by one when the cluster starts again.

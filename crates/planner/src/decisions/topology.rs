@@ -176,7 +176,10 @@ pub(super) fn stopped_replicas(
     }
 
     if let Some(topic) = key_moves::hold_on_stop(desired) {
-        let message = format!("broker group {index} stops when topic {topic} has its fixed queue list");
+        let message = format!(
+            "broker group {index} stops when topic {topic} has its fixed queue list; if that cannot be stored, run \
+             gantry topic create {topic} --ordered=false"
+        );
         outcome.waiting.push(Waiting::pending(WaitReason::Stopped, message));
         return current;
     }

@@ -45,7 +45,8 @@ impl Input<'_> {
     /// Returns a topic whose first list must be stored before a member restarts. One that waits for a member holds nothing
     /// back, because a restart may be what that member needs.
     pub(crate) fn hold_on_restart(&self) -> Option<&str> {
-        let is_due = |topic: &Topic| moves::decide(topic).is_some_and(|decision| decision.is_fix());
+        let is_due =
+            |topic: &Topic| moves::decide(topic).is_some_and(|decision| decision.stores_current_list());
         self.topics().filter(|topic| topic.newest().is_none()).find(is_due).map(|topic| topic.name)
     }
 

@@ -242,9 +242,21 @@ fn a_cluster_stops_only_when_a_topic_without_consumers_has_its_list() {
     scenario.run();
     assert!(has_brokers(&scenario));
 
+    // Only the first of its writes succeeds.
+    scenario.observe();
+    let first = scenario.world.live_plan().steps.into_iter().find_map(|step| match step.action {
+        Action::ChangeQueueLists(changes) => Some(changes[0].writes[0].clone()),
+        _ => None,
+    });
+    let first = first.unwrap();
+    scenario.cluster.broker(first.group).topic.state = first.state;
+    scenario.run();
+    assert!(has_brokers(&scenario));
+
     scenario.accepts_changes = true;
     scenario.run();
-    assert!(scenario.has_list() && !has_brokers(&scenario));
+    assert!(scenario.cluster.brokers.values().all(|broker| broker.topic.state.is_some()));
+    assert!(!has_brokers(&scenario));
 }
 
 #[test]
