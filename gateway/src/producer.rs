@@ -33,6 +33,11 @@ impl Producer {
         self.queues.lock().get(topic).cloned()
     }
 
+    /// Forgets the queue of a topic that no longer exists. A new one of that name may be on other broker groups.
+    pub fn on_deleted(&self, topic: &str) {
+        self.queues.lock().remove(topic);
+    }
+
     /// Records the queue that has stored a message.
     pub fn on_stored(&self, name: &str, topic: &Topic, queue: Queue) {
         let is_fixed = topic.list.is_some() && queue_of(topic, &self.key) == Some((&queue.0, queue.1));

@@ -48,6 +48,11 @@ impl Peer {
         let batch =
             Batch { topic, key: Some(text), affinity: None, sys_flag: 0, born_ms, items: &items, bytes };
         let sent = self.gateway.send_with_retry(&batch, key).await;
+        if let (Key::Producer(producer), Err(ResponseError { code: Code::TopicNotFound, .. })) = (key, &sent)
+        {
+            producer.on_deleted(topic);
+        }
+
         let counter = match &sent {
             Ok(()) => &self.counters().messages_in,
             Err(error) if error.code == Code::TopicNotFound => return sent,
@@ -69,7 +74,7 @@ impl Gateway {
                     let stored = match key {
                         Key::Message(_) => store(&self.cluster, topic, batch, deadline).await.map(drop),
                         Key::Producer(producer) => {
-                            Box::pin(self.store_of(producer, &topic, batch, deadline)).await
+                            Box::pin(self.store_for_producer(producer, &topic, batch, deadline)).await
                         }
                     };
                     let Err(error) = stored else { return Ok(()) };
@@ -98,7 +103,7 @@ impl Gateway {
         Err(error)
     }
 
-    async fn store_of(
+    async fn store_for_producer(
         &self,
         producer: &Producer,
         topic: &Topic,

@@ -1,5 +1,5 @@
-//! Sends to a topic with a fixed queue list. A message with a key goes only to the queue at the key's position. While that
-//! queue is unavailable, the send waits for it or for a new list.
+//! Sends to a topic with a fixed queue list, and those of JMS producers. A message with a key goes only to the queue at the
+//! key's position. While that queue is unavailable, the send waits for it or for a new list.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,7 +35,8 @@ impl<'a> Choice<'a> {
         // A route without a list omits a broker group that is down.
         let is_down =
             |broker| topic.list.is_none() && !(topic.is_on(broker) && cluster.master(broker).is_some());
-        let earlier = self.earlier.filter(|queue| topic.has_write_queue(*queue) || is_down(queue.0));
+        let earlier = self.earlier.filter(|_| !topic.declines_order());
+        let earlier = earlier.filter(|queue| topic.has_write_queue(*queue) || is_down(queue.0));
         earlier.or_else(|| (self.queue_of)(topic, key))
     }
 }
