@@ -6,7 +6,7 @@ use protocol::names::MQTT_JOURNAL_TOPIC;
 use super::state::Catalog;
 use crate::base::offsets::key;
 
-/// It has no consumer groups of its own.
+/// The topic of these offsets. No client can consume it.
 const TOPIC: &str = MQTT_JOURNAL_TOPIC;
 
 /// A fact with a short text as its value.
@@ -14,7 +14,7 @@ const TOPIC: &str = MQTT_JOURNAL_TOPIC;
 pub enum Fact {
     /// The broker group that stores MQTT sessions.
     MqttHome,
-    /// Since when no other broker group has responded, in Unix ms.
+    /// Since when the start times of other broker groups may be missing, in Unix ms.
     CutOffSince,
     /// That non-durable JMS subscribers are reading. The value is empty.
     HasSubscribers,

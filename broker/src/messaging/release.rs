@@ -5,6 +5,7 @@
 //! knows all readers. It tells its slaves the result, also those whose disk is too full to replicate.
 
 use std::io;
+use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -38,8 +39,8 @@ pub struct Passes(Mutex<Memory>);
 #[derive(Default)]
 struct Memory {
     generation: RoleGeneration,
-    /// Until when the JMS subscribers of the previous master may still report their positions. Set by the first pass.
-    subscribers_due_ms: Option<i64>,
+    /// The time in which the JMS subscribers of the previous master report their positions. Set by the first pass.
+    subscribers_due_ms: Option<Range<i64>>,
     /// The MQTT sessions of other broker groups have read the log before this physical offset.
     remote_end: u64,
     /// The dead letters before this physical offset have durable copies.
@@ -155,12 +156,13 @@ fn release_on_master(
 
 /// Returns whether subscribers of the previous master may be unknown here, and tells the next master about the present ones.
 fn awaits_subscribers(subsystems: &Subsystems, memory: &mut Memory, now_ms: i64) -> bool {
-    let due_ms = *memory.subscribers_due_ms.get_or_insert_with(|| {
-        let had_any = Fact::HasSubscribers.get(subsystems).is_some();
-        if had_any { now_ms + SUBSCRIBER_EXPIRY.as_millis() as i64 } else { i64::MIN }
+    let due_ms = memory.subscribers_due_ms.get_or_insert_with(|| {
+        let wait = Fact::HasSubscribers.get(subsystems).map_or(Duration::ZERO, |_| SUBSCRIBER_EXPIRY);
+        now_ms..now_ms + wait.as_millis() as i64
     });
 
-    let is_waiting = now_ms < due_ms;
+    // A clock that is set back must not prolong the wait.
+    let is_waiting = due_ms.contains(&now_ms);
     let has_any = is_waiting || !subsystems.subscribers.is_empty();
     Fact::HasSubscribers.set(subsystems, has_any.then_some(""));
     is_waiting

@@ -100,11 +100,9 @@ pub async fn run(catalog: &Catalog, peers: &Peers) {
 
         is_waiting = responded != Responded::All && began.elapsed() < MAX_WAIT;
         let is_cut_off = responded == Responded::Nobody && catalog.live.load().expects_other_groups;
-        if is_cut_off {
+        if is_waiting || is_cut_off {
             catalog.uninformed.set(Some(informed_ms));
             Fact::CutOffSince.set(catalog, Some(&informed_ms.to_string()));
-        } else if is_waiting {
-            catalog.uninformed.set(Some(informed_ms));
         } else {
             informed_ms = round_ms;
             Fact::CutOffSince.set(catalog, None);
