@@ -27,7 +27,7 @@ pub async fn run(broker: Arc<Broker>) {
     let mut was_master_at = Instant::now();
     for turn in 0.. {
         tokio::time::sleep(INTERVAL).await;
-        if broker.role.is_master() {
+        if is_working_master(&broker) {
             was_master_at = Instant::now();
         }
 
@@ -35,6 +35,14 @@ pub async fn run(broker: Arc<Broker>) {
         redirected::review(&broker, now);
         review(&broker, now);
     }
+}
+
+/// An isolated master does not learn that it has been replaced. If it kept its connections, a client that reached it at
+/// its successor's address would be rejected until the partition ends.
+fn is_working_master(broker: &Broker) -> bool {
+    let replica_state = broker.failover.as_ref().map(|failover| failover.replica_state());
+    let is_ready = replica_state.is_none_or(|state| state.borrow().ready.is_ok());
+    broker.role.is_master() && is_ready
 }
 
 /// Moves the connection that the relay at `relay` has for `client`.

@@ -35,7 +35,7 @@ pub struct Review {
     pub turn: usize,
     /// Unix seconds.
     pub now_s: u64,
-    /// The time since this broker was last the master, or since it started.
+    /// The time since this broker was last a master that could acknowledge sends, or since it started.
     pub not_master_for: Duration,
 }
 
