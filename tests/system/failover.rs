@@ -18,6 +18,7 @@ pub mod fault;
 mod limits;
 mod masters;
 mod mix;
+mod redirects;
 mod replies;
 mod run;
 mod single_disk;
