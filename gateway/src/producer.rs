@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use protocol::properties::java_hash;
 
 /// For how many topics a connection remembers its queue. It needs that only until the hash gives the same one in a list.
-const MAX_TOPICS: usize = 1024;
+pub const MAX_TOPICS: usize = 1024;
 
 /// A broker group and a queue id.
 pub type Queue = (String, i32);
@@ -38,16 +38,44 @@ impl Producer {
         self.queues.lock().remove(topic);
     }
 
+    /// Returns whether the queue of one more topic would exceed [`MAX_TOPICS`].
+    pub fn lacks_room_for(&self, topic: &str) -> bool {
+        let queues = self.queues.lock();
+        queues.len() >= MAX_TOPICS && !queues.contains_key(topic)
+    }
+
+    /// Returns the topics whose queue it remembers.
+    pub fn topics(&self) -> Vec<String> {
+        self.queues.lock().keys().cloned().collect()
+    }
+
     /// Records the queue that has stored a message.
-    pub fn on_stored(&self, name: &str, topic: &Topic, queue: Queue) {
-        let is_fixed = topic.list.is_some() && queue_of(topic, &self.key) == Some((&queue.0, queue.1));
+    pub fn on_stored(&self, name: &str, topic: &Topic, queue: (&str, i32)) {
         let mut queues = self.queues.lock();
-        if is_fixed || topic.declines_order() || name == JMS_REPLY_TOPIC {
+        if !self.needs_record(name, topic, queue) {
             queues.remove(name);
-        } else if queues.len() < MAX_TOPICS || queues.contains_key(name) {
-            queues.insert(name.to_owned(), queue);
+        } else if queues.get(name).is_none_or(|(broker, id)| (&**broker, *id) != queue) {
+            queues.insert(name.to_owned(), (queue.0.to_owned(), queue.1));
         }
     }
+
+    /// Forgets the queue of a topic if its list now gives the same one.
+    pub fn review(&self, name: &str, topic: &Topic) {
+        let mut queues = self.queues.lock();
+        if queues.get(name).is_some_and(|(broker, id)| !self.needs_record(name, topic, (broker, *id))) {
+            queues.remove(name);
+        }
+    }
+
+    fn needs_record(&self, name: &str, topic: &Topic, queue: (&str, i32)) -> bool {
+        let is_fixed = topic.list.is_some() && queue_of(topic, &self.key) == Some(queue);
+        !is_fixed && keeps_order(name, topic)
+    }
+}
+
+/// Returns whether a connection's messages to a topic must stay in order.
+pub fn keeps_order(name: &str, topic: &Topic) -> bool {
+    !topic.declines_order() && name != JMS_REPLY_TOPIC
 }
 
 /// Returns the queue of a producer's key.

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use crate::message::Outgoing;
 use crate::peer::Peer;
-use crate::producer::{self, Producer};
+use crate::producer::{self, MAX_TOPICS, Producer};
 use crate::state::Gateway;
 
 /// How long a broker's rejection is attributed to an outdated route and retried.
@@ -65,6 +65,12 @@ impl Peer {
 
 impl Gateway {
     async fn send_with_retry(&self, batch: &Batch<'_>, key: Key<'_>) -> Result<()> {
+        if let Key::Producer(producer) = key
+            && producer.lacks_room_for(batch.topic)
+        {
+            Box::pin(self.make_room(producer, batch.topic)).await?;
+        }
+
         let deadline = Instant::now() + self.config.send_timeout;
         let (mut backoff, mut first_rejected_at) = (self.cluster.backoff(deadline), None);
         let mut may_be_stored = false;
@@ -103,6 +109,31 @@ impl Gateway {
         Err(error)
     }
 
+    /// Fails if a producer would have to remember the queue of one topic too many.
+    async fn make_room(&self, producer: &Producer, name: &str) -> Result<()> {
+        let topic = self.cluster.topic(name).await?;
+        if topic.list.is_some() || !producer::keeps_order(name, &topic) {
+            return Ok(());
+        }
+
+        for other in producer.topics() {
+            match self.cluster.topic(&other).await {
+                Ok(topic) => producer.review(&other, &topic),
+                Err(error) if error.code == Code::TopicNotFound => producer.on_deleted(&other),
+                Err(_) => break,
+            }
+        }
+
+        if !producer.lacks_room_for(name) {
+            return Ok(());
+        }
+        let message = format_args!(
+            "this connection has sent to {MAX_TOPICS} topics that have no fixed queue list yet, so it cannot keep the order \
+             in topic {name}; retry when they have their lists, use another connection, or run gantry topic create {name} --ordered, or --ordered=false"
+        );
+        Err(ResponseError::new(Code::TooManyRequests, message))
+    }
+
     async fn store_for_producer(
         &self,
         producer: &Producer,
@@ -117,7 +148,7 @@ impl Gateway {
         };
         let (broker, response) = store_listed(&self.cluster, batch, choice, deadline).await?;
 
-        producer.on_stored(batch.topic, topic, (broker, numeric_field(&response, "queueId")? as i32));
+        producer.on_stored(batch.topic, topic, (&broker, numeric_field(&response, "queueId")? as i32));
         Ok(())
     }
 }

@@ -8,6 +8,7 @@ mod crash;
 mod delivery;
 mod failover;
 mod frontends;
+mod jms_order;
 mod large_lists;
 mod large_messages;
 mod memory_limits;

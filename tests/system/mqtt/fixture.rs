@@ -94,7 +94,7 @@ impl Fixture {
         self.await_route(topic);
     }
 
-    fn await_route(&self, topic: &str) {
+    pub fn await_route(&self, topic: &str) {
         let mut talk = Connection::connect(&self.cluster.name_server(0)).unwrap();
         until("a route", || {
             let route = talk.call(RequestCode::GET_ROUTEINFO_BY_TOPIC, &Fields(&[("topic", topic)]), b"");
