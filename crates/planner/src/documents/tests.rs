@@ -276,6 +276,24 @@ fn surplus_queues_are_removed_only_when_drained() {
 }
 
 #[test]
+fn the_wait_for_delayed_messages_begins_when_surplus_queues_leave_the_list() {
+    let mut fixture = Fixture::new();
+    fixture.add_topic("orders", Topic { listed_queues: Some(8), ..topic(8, 8) });
+    fixture.set_backlog(Some(4), 0);
+    fixture.apply(Kind::Topic, "mq/orders", json!({ "readQueues": 4, "writeQueues": 4 }));
+    fixture.reconcile();
+    fixture.reconcile_after(3 * HOUR);
+
+    fixture.add_topic("orders", topic(8, 4));
+    fixture.set_backlog(Some(5), 0);
+    fixture.reconcile_after(HOUR);
+    assert_eq!(fixture.queues(), [Some((8, 4)); 2]);
+
+    fixture.reconcile_after(3 * HOUR);
+    assert_eq!(fixture.queues(), [Some((4, 4)); 2]);
+}
+
+#[test]
 fn topic_is_deleted_only_with_delete_policy_and_no_unread_messages() {
     type Setup = fn(&mut Fixture);
     let delete = || json!({ "reclaimPolicy": "Delete" });

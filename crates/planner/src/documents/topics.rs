@@ -210,6 +210,15 @@ fn may_shrink(comparison: &mut Comparison<'_>, spec: &TopicSpec) -> bool {
         return true;
     }
 
+    // Producers use the listed queues whatever the write queues are, so the wait below cannot begin yet.
+    if observed.iter().any(|topic| topic.listed_queues.is_some_and(|listed| listed > retained)) {
+        let why = format!(
+            "queues from {retained} on accept messages until the keys of the topic's queue list have moved"
+        );
+        comparison.outcome.set_reason(Reason::Draining, why);
+        return false;
+    }
+
     let has_surplus_write_queues = observed.iter().any(|topic| topic.write_queues > retained);
     let since = recorded.filter(|_| !has_surplus_write_queues).unwrap_or(comparison.now);
     let arrival_delay_elapsed = age(since, comparison.now) >= MAX_ARRIVAL_DELAY;
