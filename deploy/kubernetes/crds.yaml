@@ -90,7 +90,7 @@ spec:
                 - Mixed
                 type: string
               ordered:
-                description: "Whether the topic has a fixed queue list, which keeps the order of each key through scaling and outages. Default: it gets one if its type is `FIFO` or `Lite`, or when clients use it in order."
+                description: "Whether the topic has a fixed queue list, which keeps the order of each key through scaling and outages. Default: it gets one if its type is `FIFO` or `Lite`, when clients use it in order, and between its first message and its first consumer group."
                 type: boolean
               permission:
                 default: ReadWrite

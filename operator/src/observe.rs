@@ -53,6 +53,8 @@ pub struct Addresses {
     is_secret_propagating: bool,
     /// Whether new groups start without topics.
     only_users: bool,
+    /// See [`Groups::is_upgraded`].
+    is_upgraded: bool,
     pods: BTreeMap<String, Arc<Entry<PodEntry>>>,
 }
 
@@ -319,6 +321,9 @@ impl Addresses {
         Ok(Addresses {
             cluster: parse_cluster(cluster)?,
             only_users: cluster["spec"]["brokers"]["topicInheritance"] == "None",
+            is_upgraded: cluster["spec"]["version"]
+                .as_str()
+                .is_some_and(|version| !manifest::versions::is_before_1(version)),
             ..Addresses::default()
         })
     }
@@ -375,6 +380,7 @@ impl Addresses {
         Groups {
             caller: self.caller.clone(),
             only_users: self.only_users,
+            is_upgraded: self.is_upgraded,
             ..Groups::of(cluster, &self.cluster.status.brokers.group_statuses, master, name_servers)
         }
     }

@@ -12,6 +12,7 @@
 //! | `moved-dead-letter.bin` | a dead letter from a removed broker group | this file |
 //! | `../1.0.0-formats/dead-letters.json` | the keys of its copy, and the marks of resent dead letters | `broker/src/messaging/dead_letters/tests.rs` |
 //! | `../1.0.0-formats/handover.txt` | the offset keys in which a master leaves facts for the next one | `broker/src/catalog/handover.rs` |
+//! | `../1.0.0-formats/provisional-list.txt` | the attribute `queue.layout` of a topic without a consumer group | `crates/queue-list/src/declared.rs` |
 //! | `../1.0.0-formats/slave-marker.txt` | the name of the file that shows that a slave has joined | `broker/tests/it/longer_log.rs` |
 //! | `pop-checkpoint.json` | the rows of a POP checkpoint | `broker/src/messaging/pop_state/queue_state.rs` |
 //! | `store.json` | a store's identity and features | `broker/src/cluster/identity.rs` |

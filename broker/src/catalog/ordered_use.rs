@@ -9,7 +9,8 @@
 //! | producer | a message with a sharding key |
 //! | JMS producer | any message, because the gateway chooses its queue by a key |
 //!
-//! A producer with a queue selector shows nothing. So a master also reports the topics that no consumer has used yet.
+//! A producer with a queue selector shows nothing. So a master also reports the topics that no consumer has used yet, which
+//! get a provisional list.
 
 use access::JMS_REPLY_TOPIC;
 use protocol::bodies::heartbeat::{ConsumeType, ConsumerData};

@@ -106,7 +106,7 @@ async fn a_topic_with_messages_awaits_consumers_until_a_group_has_an_offset() {
     let response = wire.call(RequestCode::GET_ORDERED_TOPICS, &[], br#"{"topics":["read"]}"#).await;
     let found: OrderedTopics = serde_json::from_slice(&response.body).unwrap();
 
-    assert_eq!(Vec::from_iter(found.awaiting_consumers), ["browsed", "subscribed", "unread"]);
+    assert_eq!(Vec::from_iter(found.awaiting_consumers.unwrap()), ["browsed", "subscribed", "unread"]);
     assert_eq!(Vec::from_iter(found.consumed), ["read"]);
     assert_eq!(found.topics.len(), 4);
 }

@@ -9,10 +9,11 @@ use planner::observed::ExclusiveMetadata;
 use protocol::bodies::assignment::{MessageRequestModes, SetMessageRequestMode};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
+use protocol::names::is_system_group;
 use queue_list::{declared, is_state_attribute};
 
 use crate::accounts::{self, Account};
-use crate::drain::remaining::{Kind, is_retry, is_system_group, kind};
+use crate::drain::remaining::{Kind, is_retry, kind};
 use crate::drain::{QueryError, open, open_all, try_join_limited};
 use crate::{DrainTarget, Master, MetadataCopy, is_mqtt_share, is_mqtt_topic};
 
@@ -221,9 +222,7 @@ fn missing_on_all(from: &[BrokerMetadata], successors: &[BrokerMetadata]) -> Mis
 
 /// A copy without write queues is left over from a queue list or a placement. Only a list can give it some.
 fn can_replace(copy: &TopicConfig, topic: &TopicConfig) -> bool {
-    copy.write_queue_nums > 0
-        || topic.write_queue_nums == 0
-        || copy.attributes.keys().any(|key| is_state_attribute(key))
+    copy.write_queue_nums > 0 || topic.write_queue_nums == 0 || queue_list::has_list(&copy.attributes)
 }
 
 /// Returns whether an existing topic matches the wanted one. Attributes that the broker added are ignored.

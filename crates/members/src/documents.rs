@@ -16,12 +16,12 @@ use protocol::bodies::acl::subject;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
 use protocol::names;
+use protocol::names::is_system_group;
 use rand::distr::{Alphanumeric, SampleString};
 use tokio::time::{sleep, timeout};
 use tracing::debug;
 
 use crate::drain::mqtt::oldest_unread;
-use crate::drain::remaining::is_system_group;
 use crate::drain::{QueryError, open};
 use crate::{Group, Groups, is_mqtt_share, is_mqtt_topic, quotas};
 

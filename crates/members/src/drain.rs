@@ -213,14 +213,9 @@ pub async fn route(client: &Client, topic: &str) -> Result<Option<TopicRouteData
 fn topic(config: &TopicConfig, queues: &BTreeMap<i32, TopicOffset>) -> Topic {
     let queues = queues.iter().map(|(id, at)| (*id, Bounds { min: at.min_offset, max: at.max_offset }));
     // The keys of a topic with a fixed queue list have moved before the drain.
-    let ordered =
-        is_ordered(config) && !config.attributes.keys().any(|key| queue_list::is_state_attribute(key));
+    let ordered = queue_list::declared::needs_list(&config.attributes, config.order)
+        && !queue_list::has_list(&config.attributes);
     Topic { ordered, queues: queues.collect() }
-}
-
-/// Returns whether a topic's settings mark its messages as ordered.
-pub fn is_ordered(config: &TopicConfig) -> bool {
-    queue_list::declared::needs_list(&config.attributes, config.order)
 }
 
 fn convert_connection(connection: ConsumerConnection) -> Connected {

@@ -51,8 +51,7 @@ use planner::step::ControllerCommand;
 
 pub use caller::Caller;
 pub use drain::mqtt::{is_mqtt_share, is_mqtt_topic};
-pub use drain::remaining::is_system_group;
-pub use drain::{QueryError, is_ordered, route, try_join_limited};
+pub use drain::{QueryError, route, try_join_limited};
 pub use probe::{Group, Groups, ProbeResults, Probes};
 pub use remote::RemoteMembers;
 pub use secret::Secret;

@@ -29,6 +29,8 @@ pub struct Groups {
     pub name_servers: Vec<String>,
     /// See [`MetadataCopy::only_users`].
     pub only_users: bool,
+    /// Whether the manifest names a version after 0.3. Masters of 0.3 are then about to restart.
+    pub is_upgraded: bool,
     pub caller: Caller,
 }
 
@@ -214,14 +216,19 @@ impl Probes {
         let mut responses = BTreeMap::new();
 
         while let Some((pod, response)) = pending.next().await {
-            let may_have =
-                response.known().is_some_and(|broker| broker.may_have_ordered_topics && !broker.follows());
+            let may_have = response.known().is_some_and(|broker| self.may_have_topics(broker));
             if let Some(sender) = has_topics.take_if(|_| may_have) {
                 let _ = sender.send(());
             }
             responses.insert(pod, response);
         }
         responses
+    }
+
+    fn may_have_topics(&self, broker: &ObservedBroker) -> bool {
+        // Version 0.3 does not count the topics that await consumers.
+        let awaits_upgrade = self.groups.is_upgraded && broker.is_before_1();
+        (broker.may_have_ordered_topics || awaits_upgrade) && !broker.follows()
     }
 
     /// Returns the topics of a cluster in which no broker has reported any. A silent master may still have some.

@@ -345,6 +345,13 @@ pub struct ObservedBroker {
     pub features: Vec<String>,
 }
 
+impl ObservedBroker {
+    /// Whether it runs a version before 1.0.
+    pub fn is_before_1(&self) -> bool {
+        manifest::versions::is_before_1(&self.version)
+    }
+}
+
 /// The status that a controller reports for itself and the broker groups.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ObservedController {

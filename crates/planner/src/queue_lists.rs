@@ -41,8 +41,6 @@ pub struct Input<'a> {
     pub ignore_idle_after: Option<Duration>,
     /// Whether a topic gets a list that its settings do not ask for, because of what masters report about its consumers.
     pub infers_order: bool,
-    /// Whether a restart is due that takes a broker group out of the routes.
-    pub restart_changes_routes: bool,
     /// Unix seconds.
     pub now: i64,
 }
@@ -82,9 +80,9 @@ pub struct ListChange {
 pub enum ChangeKind {
     /// Stores the first list, which is the one that producers already use.
     Fix,
-    /// Removes a list that routes do not have.
+    /// Removes a list that routes do not have, or a provisional one that no consumer needs.
     Remove,
-    /// Copies the newest list to the broker groups that lack it.
+    /// Copies the newest list to the broker groups that lack it, or makes a provisional one last.
     Copy,
     Prepare,
     /// Pauses the queues that keys leave until they are consumed, seals them, and publishes the next list.

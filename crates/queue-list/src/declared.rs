@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::Attributes;
-use crate::state::CURRENT;
+use crate::state::has_lasting_list;
 
 /// `true` or `false`: whether the topic has a fixed queue list. Without it, the topic's type decides, until a
 /// master sees clients use the topic in order and stores `true`.
@@ -31,11 +31,11 @@ pub fn ordered(attributes: &Attributes) -> Option<bool> {
 }
 
 /// Returns whether a topic should have a fixed queue list. `order` is the topic's flag of that name. A list stays when the
-/// flag is cleared, because every `mqadmin updateTopic` without `-o` clears it.
+/// flag is cleared, because every `mqadmin updateTopic` without `-o` clears it. A provisional list does not count.
 pub fn needs_list(attributes: &Attributes, order: bool) -> bool {
     let has_ordered_type =
         attributes.get("message.type").is_some_and(|kind| kind == "FIFO" || kind == "LITE");
-    ordered(attributes).unwrap_or(order || has_ordered_type || attributes.contains_key(CURRENT))
+    ordered(attributes).unwrap_or(order || has_ordered_type || has_lasting_list(attributes))
 }
 
 /// Returns the value of [`PLACEMENT`].
@@ -67,6 +67,9 @@ pub fn is_spread_request(text: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::state::CURRENT;
+
+    const PROVISIONAL: &str = include_str!("../../../tests/released/1.0.0-formats/provisional-list.txt");
 
     #[test]
     fn the_attribute_overrides_the_type_and_a_list_outlives_the_flag() {
@@ -78,6 +81,9 @@ mod tests {
             (vec![("message.type", "NORMAL"), (ORDERED, "true")], false, true),
             (vec![("message.type", "FIFO"), (ORDERED, "false")], true, false),
             (vec![(CURRENT, "1/a:4/a:4//")], false, true),
+            (vec![(CURRENT, "unreadable")], false, true),
+            (vec![(CURRENT, PROVISIONAL.trim())], false, false),
+            (vec![(CURRENT, PROVISIONAL.trim()), (ORDERED, "true")], false, true),
         ];
         for (attributes, order, expected) in cases {
             let attributes =

@@ -17,7 +17,7 @@ mod state;
 use std::collections::BTreeMap;
 
 pub use list::{MAX_LIST_LENGTH, QueueList, Run};
-pub use state::{Layout, LayoutState, Phase, is_state_attribute, only_stores_list};
+pub use state::{Layout, LayoutState, Phase, has_list, is_state_attribute, only_stores_list};
 
 /// The attributes of a topic.
 pub type Attributes = BTreeMap<String, String>;

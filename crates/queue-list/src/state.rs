@@ -26,6 +26,7 @@ const NEXT: &str = "queue.layout.next";
 /// One revision of a queue list, with the settings that it was made for. Of two layouts, the greater one applies.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Layout {
+    /// Starts at [`Layout::FIRST`], or at [`Layout::PROVISIONAL`].
     pub revision: u32,
     pub list: QueueList,
     /// The write queues in each broker group's settings. Groups that were added later are missing.
@@ -69,6 +70,18 @@ pub enum Phase {
 /// Returns whether an attribute is a part of a [`LayoutState`].
 pub fn is_state_attribute(key: &str) -> bool {
     [CURRENT, GROUP, PHASE, NEXT].contains(&key)
+}
+
+/// Returns whether a topic has a queue list, which may be provisional.
+pub fn has_list(attributes: &Attributes) -> bool {
+    attributes.contains_key(CURRENT)
+}
+
+/// Returns whether a topic has a queue list that is not provisional. One that cannot be read counts.
+pub(crate) fn has_lasting_list(attributes: &Attributes) -> bool {
+    attributes
+        .get(CURRENT)
+        .is_some_and(|text| !text.parse().is_ok_and(|layout: Layout| layout.is_provisional()))
 }
 
 /// Returns whether a broker group has a topic only to store its queue list, now or formerly, and has never had its messages.
@@ -163,10 +176,29 @@ impl LayoutState {
 }
 
 impl Layout {
+    /// The revision of a first list that stays only if the topic's first consumer group needs the order.
+    pub const PROVISIONAL: u32 = 0;
+    /// The revision of any other first list.
+    pub const FIRST: u32 = 1;
+
     /// Returns the first layout of a topic, or `None` if it has no write queue. `declared` is keyed by broker name.
     pub fn first(declared: BTreeMap<String, u32>) -> Option<Layout> {
         let list = QueueList::of_groups(declared.iter().map(|(group, queues)| (group.as_str(), *queues)))?;
-        Some(Layout { revision: 1, list, declared, placement: None, spread: None })
+        Some(Layout { revision: Layout::FIRST, list, declared, placement: None, spread: None })
+    }
+
+    pub fn is_provisional(&self) -> bool {
+        self.revision == Layout::PROVISIONAL
+    }
+
+    /// Returns whether this is still the list that producers built from the route.
+    pub fn is_first(&self) -> bool {
+        self.revision <= Layout::FIRST
+    }
+
+    /// Returns the revision of the list that replaces this one. It is never that of a first list.
+    pub fn next_revision(&self) -> Option<u32> {
+        self.revision.max(Layout::FIRST).checked_add(1)
     }
 }
 

@@ -3,11 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use protocol::bodies::route::TopicRouteData;
+use protocol::bodies::route::{QueueData, TopicRouteData};
 use protocol::bodies::topic_config::{TopicConfig, perm};
-use queue_list::{LayoutState, QueueList};
+use queue_list::{Layout, LayoutState, QueueList};
 
-use super::Routes;
+use super::{HostedTopic, Routes};
 
 /// The queue list that applies to a topic, with the names under which its broker groups are registered.
 #[derive(Debug, PartialEq, Eq)]
@@ -18,7 +18,7 @@ pub struct ServedList {
     pub list: QueueList,
 }
 
-/// The part of one broker group's [`LayoutState`] that routes need. Ordered like [`queue_list::Layout`].
+/// The part of one broker group's [`LayoutState`] that routes need. Ordered like [`Layout`].
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct RegisteredList {
     revision: u32,
@@ -35,8 +35,17 @@ impl Routes {
     #[must_use]
     pub fn queue_list(&self, topic: &str) -> Option<ServedList> {
         let hosts = self.topics.get(topic)?.iter();
-        let registered = hosts.filter_map(|(name, hosted)| Some((name.as_str(), hosted.list.as_deref()?)));
+        let registered =
+            hosts.clone().filter_map(|(name, hosted)| Some((name.as_str(), hosted.list.as_deref()?)));
         let latest = registered.clone().map(|(_, list)| list).max()?;
+
+        // Another cluster shares the routes during a migration. A list that nobody has asked for must not exclude it.
+        let lacks_it = |hosted: &HostedTopic| {
+            accepts_messages(&hosted.queues) && hosted.list.as_ref().is_none_or(|own| own.list != latest.list)
+        };
+        if latest.revision == Layout::PROVISIONAL && hosts.map(|(_, hosted)| hosted).any(lacks_it) {
+            return None;
+        }
 
         // If a group and its renamed copy are both registered, the keys stay on the original.
         let mut names = BTreeMap::new();
@@ -71,7 +80,11 @@ impl ServedList {
 
 /// Returns whether a route has a writable queue.
 pub(super) fn is_writable(route: &TopicRouteData) -> bool {
-    route.queue_datas.iter().any(|queues| queues.write_queue_nums > 0 && perm::is_writeable(queues.perm))
+    route.queue_datas.iter().any(accepts_messages)
+}
+
+fn accepts_messages(queues: &QueueData) -> bool {
+    queues.write_queue_nums > 0 && perm::is_writeable(queues.perm)
 }
 
 /// Parses the lists of a registration. A malformed one counts as missing, so that it cannot keep a broker unregistered.

@@ -4,6 +4,7 @@ use protocol::bodies::route::TopicRouteData;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
 use protocol::requests::Fields;
+use rustix::process::Signal;
 use testkit::wait::until;
 use tests::cli::Cli;
 use tests::cluster::Cluster;
@@ -77,6 +78,63 @@ fn succeed(master: &mut Connection, code: RequestCode, fields: &[(&str, &str)], 
     response
 }
 
+/// Does what an orderly consumer does, on the second broker group only.
+fn lock_and_unlock(cluster: &Cluster) {
+    let queue = serde_json::json!({ "topic": TOPIC, "brokerName": "mq-broker-1", "queueId": 0 });
+    let lock = serde_json::json!({ "consumerGroup": "billing", "clientId": "app", "mqSet": [queue] });
+    for code in [RequestCode::LOCK_BATCH_MQ, RequestCode::UNLOCK_BATCH_MQ] {
+        succeed(&mut master(cluster, 1), code, &[], lock.to_string().as_bytes());
+    }
+}
+
+/// Returns two broker groups with an ordinary topic, which has one message and no consumer group.
+fn before_first_consumer() -> ClusterCli {
+    let cli = ClusterCli(Cluster::from_manifest(&cluster(2)));
+    cli.wait_until_healthy();
+    cli.run_ok("topic create orders --queues 4");
+    assert_eq!(send_to(&cli.0, 0, 3), ResponseCode::SUCCESS);
+
+    until_listed(&cli.0, "g0:4;g1:4");
+    cli
+}
+
+#[test]
+fn keys_stay_in_an_outage_before_the_first_consumer_and_after_an_orderly_one() {
+    let cli = before_first_consumer();
+    // Otherwise `gantry up` would restart the broker at once.
+    cli.0.gantry().signal(Signal::STOP);
+    cli.0.kill(&cli.0.broker_member(1));
+    until("the broker group to leave the route", || route(&cli.0).broker_datas.len() == 1);
+    assert_eq!(list(&cli.0), "g0:4;g1:4");
+
+    cli.0.gantry().signal(Signal::CONT);
+    until("the broker group to return", || route(&cli.0).broker_datas.len() == 2);
+    lock_and_unlock(&cli.0);
+    commit(&mut master(&cli.0, 0), "billing", TOPIC, 3, 0).unwrap();
+
+    until("the list to become final", || route(&cli.0).queue_layout_revision == Some(1));
+    assert_eq!(list(&cli.0), "g0:4;g1:4");
+}
+
+#[test]
+fn a_new_queue_count_waits_for_the_first_consumer_and_a_concurrent_one_ends_the_list() {
+    let cli = before_first_consumer();
+    let described = cli.run_ok("topic describe orders");
+    assert!(described.contains("(provisional until the first consumer group)"), "{described}");
+    assert!(!described.contains("queue.ordered"), "{described}");
+
+    cli.run_ok("topic create orders --queues 6 --yes");
+    until_printed(&cli.0, "its keys have not moved yet");
+    assert_eq!(list(&cli.0), "g0:4;g1:4");
+    assert_eq!(send_to(&cli.0, 0, 3), ResponseCode::SUCCESS);
+
+    commit(&mut master(&cli.0, 0), "billing", TOPIC, 3, 0).unwrap();
+    until_listed(&cli.0, "");
+    until("the new queues to open", || {
+        [0, 1].map(|group| send_to(&cli.0, group, 5)) == [ResponseCode::SUCCESS; 2]
+    });
+}
+
 #[test]
 fn keys_stay_in_a_scale_out_and_are_spread_only_when_their_queues_are_consumed() {
     let mut cluster = Cluster::from_manifest(&with_topic(1, "ordered: true"));
@@ -118,11 +176,7 @@ fn an_ordinary_topic_keeps_its_keys_in_a_scale_out_after_its_orderly_consumer_ha
     let mut cli = ClusterCli(Cluster::from_manifest(&cluster(2)));
     cli.wait_until_healthy();
     cli.run_ok("topic create orders --queues 4");
-    let queue = serde_json::json!({ "topic": TOPIC, "brokerName": "mq-broker-1", "queueId": 0 });
-    let lock = serde_json::json!({ "consumerGroup": "billing", "clientId": "app", "mqSet": [queue] });
-    for code in [RequestCode::LOCK_BATCH_MQ, RequestCode::UNLOCK_BATCH_MQ] {
-        succeed(&mut master(&cli.0, 1), code, &[], lock.to_string().as_bytes());
-    }
+    lock_and_unlock(&cli.0);
     cli.run_ok("topic create orders --queues 4");
 
     // The topic's resource does not mention the order.

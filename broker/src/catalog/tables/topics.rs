@@ -401,7 +401,7 @@ pub fn with_queue_list(mut topic: TopicConfig, source: Option<&Attributes>) -> T
 /// Returns how many queues of a topic are written or read.
 pub fn queues_in_use(topic: &TopicConfig) -> i32 {
     // The read queues include those of a queue list, which producers use whatever the write queues are.
-    let has_list = topic.attributes.keys().any(|key| is_state_attribute(key));
+    let has_list = queue_list::has_list(&topic.attributes);
     topic.write_queue_nums.max(if has_list || perm::is_readable(topic.perm) {
         topic.read_queue_nums
     } else {

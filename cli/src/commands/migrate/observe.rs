@@ -11,13 +11,13 @@ use client::broker::TIMEOUT;
 use client::routes::Routes;
 use client::{Client, Connections, RequestError, namesrv, replica, survey, users};
 use members::backlog::{Scope, backlog, is_for_consumers, topics_in_transactions};
-use members::{is_mqtt_share, is_system_group, try_join_limited};
+use members::{is_mqtt_share, try_join_limited};
 use protocol::bodies::route::{BrokerData, MASTER_ID};
 use protocol::bodies::subscription_group::SubscriptionGroupWrapper;
 use protocol::bodies::topic_config::{TopicConfigSerializeWrapper, perm};
 use protocol::codes::ResponseCode;
 use protocol::json::JsonBody;
-use protocol::names::{HALF_TOPIC, RETRY_PREFIX, TRACE_TOPIC};
+use protocol::names::{HALF_TOPIC, RETRY_PREFIX, TRACE_TOPIC, is_system_group};
 
 use super::consumers::Consumers;
 use super::record::Record;

@@ -104,7 +104,7 @@ impl<'a> Survey<'a> {
             .old
             .iter()
             .filter_map(|group| group.topics.get(topic))
-            .any(|copy| list_state(copy).is_some())
+            .any(|copy| list_state(copy).is_some_and(|state| !state.current.is_provisional()))
         {
             return Some(Reason::certain("it has a fixed queue list"));
         }

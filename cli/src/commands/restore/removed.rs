@@ -78,7 +78,7 @@ fn decide_layout(copies: &Copies, takers: &BTreeMap<&str, &str>) -> Option<Layou
     let mut layout = copies.keys().filter_map(|name| Some(state_of(name)?.current)).max()?;
     layout.list = layout.list.renamed(|name| renamed.get(name).map(String::as_str));
     layout.declared.retain(|name, queues| *queues > 0 && !renamed.contains_key(name));
-    layout.revision = layout.revision.saturating_add(1);
+    layout.revision = layout.next_revision().unwrap_or(layout.revision);
     Some(layout)
 }
 

@@ -121,10 +121,10 @@ pub async fn run(
             "gantry: warning: {topic} is a system topic, because a cluster or a broker group has that name; choose another name for your messages"
         ));
     }
-    if put.on.iter().any(changes_listed_queue_count) {
+    if let Some(on) = put.on.iter().find(|on| changes_listed_queue_count(on)) {
         output::note(&format!(
             "gantry: the new queue count takes effect when the operator or gantry up has moved the keys; {}",
-            fixed_list::how_to_follow(topic)
+            fixed_list::how_to_follow(&on.after)
         ));
     }
     if !put.without_master.is_empty() {

@@ -9,6 +9,7 @@ use client::queue_layouts;
 use client::routes::{Route, Routes};
 use client::topic_settings::list_state;
 use protocol::bodies::queue_layout::SetQueueLayout;
+use protocol::bodies::topic_config::TopicConfig;
 use queue_list::{Layout, LayoutState, Phase, declared};
 use serde_json::{Value, json};
 
@@ -51,7 +52,7 @@ pub async fn ensure(routes: &Routes, groups: &[BrokerGroup], topic: &str) -> any
 
     // This also completes an interrupted command. A later revision shows that the operator maintains the list.
     let lacks_it = |group: &&BrokerGroup| {
-        layout.revision == 1 && configs.get(&group.name).is_some_and(|config| list_state(config).is_none())
+        layout.is_first() && configs.get(&group.name).is_some_and(|config| list_state(config).is_none())
     };
     for group in groups.iter().filter(lacks_it) {
         if !store(routes, group, topic, &layout).await? {
@@ -90,8 +91,17 @@ async fn store(routes: &Routes, group: &BrokerGroup, topic: &str, layout: &Layou
         .await?)
 }
 
-/// Returns the sentence that tells users how to follow a move.
-pub fn how_to_follow(topic: &str) -> String {
+/// Returns the text that tells users how to follow a move.
+pub fn how_to_follow(config: &TopicConfig) -> String {
+    let topic = &config.topic_name;
+    let is_provisional =
+        list_state(config).is_some() && !declared::needs_list(&config.attributes, config.order);
+    if is_provisional {
+        return format!(
+            "that waits for the topic's first consumer group, which may need the order of its messages; if none will, run \
+             gantry topic create {topic} --ordered=false"
+        );
+    }
     format!("gantry topic describe {topic} shows the progress, and gantry explain what delays it")
 }
 
@@ -106,6 +116,9 @@ impl Summary {
     pub fn lines(&self) -> Vec<String> {
         let queues = &self.queues;
         let mut lines = vec![match self.revision {
+            Some(Layout::PROVISIONAL) => {
+                format!("queue list: {queues} (provisional until the first consumer group)")
+            }
             Some(revision) => format!("queue list: {queues} (revision {revision})"),
             None => format!("queue list: {queues} (order configuration of the name servers)"),
         }];

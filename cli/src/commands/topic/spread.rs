@@ -106,7 +106,7 @@ pub async fn run(
                 "the operator or gantry up will spread topic {topic} over {}",
                 brokers.join(", ")
             ))?;
-            output::line(&how_to_follow(topic))?;
+            output::line(&how_to_follow(template))?;
         }
     }
     Ok(())

@@ -64,7 +64,8 @@ pub struct TopicSpec {
     /// The attribute `message.type`. Immutable.
     pub message_type: MessageType,
     /// Whether the topic has a fixed queue list, which keeps the order of each key through scaling and outages. Default:
-    /// it gets one if its type is `FIFO` or `Lite`, or when clients use it in order.
+    /// it gets one if its type is `FIFO` or `Lite`, when clients use it in order, and between its first message and its
+    /// first consumer group.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ordered: Option<bool>,
     /// Queues that consumers read, on each broker group. Surplus queues are drained before they are removed.

@@ -30,12 +30,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use planner::observed::ReaderId;
 use protocol::bodies::subscriptions::Losses;
-use protocol::names::{self, HALF_READER};
+use protocol::names::{self, HALF_READER, is_system_group};
 use protocol::pop;
 
 use crate::drain::dead_letters::MOVER;
 
-const SYSTEM_GROUP_PREFIX: &str = "CID_RMQ_SYS_";
 const SYSTEM_TOPIC_PREFIX: &str = "rmq_sys_";
 /// The number of largest lags that are reported.
 const TOP_LAGS: usize = 10;
@@ -173,13 +172,6 @@ impl Snapshot {
 
     /// Returns the topics of applications that no consumer group is expected to read.
     pub(crate) fn topics_without_group(&self) -> BTreeSet<String> {
-        // A reply is of use only to the client that waits for it.
-        let is_for_applications = |topic: &str| {
-            !names::is_system_topic(topic)
-                && !names::is_group_topic(topic)
-                && !topic.ends_with(names::REPLY_SUFFIX)
-        };
-
         let topics = self.topics.keys().filter(|topic| is_for_applications(topic));
         topics.filter(|topic| self.expected_readers(topic).is_empty()).cloned().collect()
     }
@@ -203,9 +195,9 @@ impl Snapshot {
     }
 }
 
-/// Returns whether a consumer group belongs to brokers or tools.
-pub fn is_system_group(group: &str) -> bool {
-    names::SYSTEM_GROUPS.contains(&group) || group.starts_with(SYSTEM_GROUP_PREFIX)
+/// Returns whether a topic's messages are meant for a consumer group. A reply is of use only to the client that waits for it.
+pub(crate) fn is_for_applications(topic: &str) -> bool {
+    !names::is_system_topic(topic) && !names::is_group_topic(topic) && !topic.ends_with(names::REPLY_SUFFIX)
 }
 
 /// Returns whether a topic is a retry topic.

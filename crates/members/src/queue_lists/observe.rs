@@ -2,15 +2,17 @@
 
 use std::time::Duration;
 
-use client::{Client, Connections, queue_layouts, survey};
+use client::{Client, Connections, queue_layouts, replica, survey};
 use futures::future::join_all;
 use planner::observed::{MasterTopics, NameServerLists, Observation, ObservedTopics, Obstacle, TopicCopy};
-use protocol::bodies::queue_layout::TopicNames;
+use protocol::bodies::queue_layout::{OrderedTopics, TopicNames};
 use protocol::bodies::topic_config::{TopicConfig, perm};
+use protocol::names::is_system_group;
 use queue_list::{LayoutState, declared};
 use tokio::time::timeout;
 use tracing::debug;
 
+use crate::drain::remaining::is_for_applications;
 use crate::drain::{QueryError, open};
 use crate::{Group, Groups};
 
@@ -26,14 +28,18 @@ struct NameServer {
 
 /// Returns the topics of a cluster, without the readers of their moves.
 pub(crate) async fn topics(connections: &Connections, groups: &Groups) -> ObservedTopics {
-    let masters = join_all(groups.running().map(|group| first_of_master(connections, group)));
+    let masters =
+        join_all(groups.running().map(|group| first_of_master(connections, group, groups.is_upgraded)));
     let name_servers =
         join_all(groups.name_servers.iter().map(|address| first_of_name_server(connections, address)));
     let (masters, name_servers) = futures::join!(masters, name_servers);
 
     let mut names = TopicNames::default();
     for (_, master) in masters.iter().flatten() {
-        let relevant = master.topics.iter().filter(|(_, copy)| copy.needs_list || copy.placement.is_some());
+        let relevant = master
+            .topics
+            .iter()
+            .filter(|(_, copy)| copy.needs_list || copy.state.is_some() || copy.placement.is_some());
         names.topics.extend(relevant.map(|(name, _)| name.clone()));
         names.topics.extend(master.consumed_orderly.iter().cloned());
         names.topics.extend(master.awaiting_consumers.iter().cloned());
@@ -52,14 +58,41 @@ pub(crate) async fn topics(connections: &Connections, groups: &Groups) -> Observ
     }
 }
 
-async fn first_of_master(connections: &Connections, group: &Group) -> Option<(Client, MasterTopics)> {
+async fn first_of_master(
+    connections: &Connections,
+    group: &Group,
+    is_upgraded: bool,
+) -> Option<(Client, MasterTopics)> {
     let master = group.master.as_ref().filter(|_| !group.follows_archive)?;
     let query = async {
         let client = open(connections, master).await?;
-        let topics = ordered_topics(&client, &TopicNames::default()).await?;
-        Ok((client, topics))
+        let response = ordered_topics(&client, &TopicNames::default()).await?;
+        Ok((client, response))
     };
-    within("read ordered topics", query).await
+    let (client, mut response) = within("read ordered topics", query).await?;
+
+    // If this fails, the topics with orderly consumers must still get their lists.
+    if is_upgraded && response.awaiting_consumers.is_none() {
+        within("read consumer offsets", add_consumers(&client, &mut response)).await;
+    }
+    Some((client, master_topics(response)))
+}
+
+/// Finds out what a master of version 0.3 does not report, before the upgrade restarts it. A topic without messages counts
+/// too, which saves a request per topic. Its list ends with the upgrade.
+async fn add_consumers(client: &Client, response: &mut OrderedTopics) -> Result<(), QueryError> {
+    let (topics, offsets, system) =
+        futures::try_join!(replica::topics(client), replica::offsets(client), survey::system_topics(client))?;
+
+    let readers = offsets.keys().filter_map(|key| key.split_once('@'));
+    response.consumed =
+        readers.filter(|(_, group)| !is_system_group(group)).map(|(topic, _)| topic.to_owned()).collect();
+
+    let awaits = |name: &String| {
+        is_for_applications(name) && !system.contains(name) && !response.consumed.contains(name)
+    };
+    response.awaiting_consumers = Some(topics.topic_config_table.into_keys().filter(awaits).collect());
+    Ok(())
 }
 
 async fn first_of_name_server(connections: &Connections, address: &str) -> Option<NameServer> {
@@ -75,7 +108,10 @@ async fn first_of_name_server(connections: &Connections, address: &str) -> Optio
 async fn complete(master: Option<(Client, MasterTopics)>, names: &TopicNames) -> Option<MasterTopics> {
     let (client, mut master) = master?;
     if names.topics.iter().any(|name| !master.topics.contains_key(name)) {
-        master = within("read ordered topics", ordered_topics(&client, names)).await?;
+        let response = within("read ordered topics", ordered_topics(&client, names)).await?;
+        let reports_consumers = response.awaiting_consumers.is_some();
+        let all = master_topics(response);
+        master = if reports_consumers { all } else { MasterTopics { topics: all.topics, ..master } };
     }
 
     master.topics.retain(|name, _| names.topics.contains(name));
@@ -93,7 +129,7 @@ async fn served(server: Option<NameServer>, names: &TopicNames) -> Option<NameSe
     Some(NameServerLists::Served { revisions: served.revisions, overridden: served.overridden })
 }
 
-async fn ordered_topics(client: &Client, also: &TopicNames) -> Result<MasterTopics, QueryError> {
+async fn ordered_topics(client: &Client, also: &TopicNames) -> Result<OrderedTopics, QueryError> {
     let mut response = queue_layouts::ordered_topics(client, also).await?;
     if !response.consumed_orderly.is_empty() {
         // A broker refuses to store a list for these.
@@ -102,12 +138,17 @@ async fn ordered_topics(client: &Client, also: &TopicNames) -> Result<MasterTopi
         }
     }
 
-    Ok(MasterTopics {
+    Ok(response)
+}
+
+fn master_topics(response: OrderedTopics) -> MasterTopics {
+    MasterTopics {
         topics: response.topics.iter().map(convert).collect(),
-        awaiting_consumers: response.awaiting_consumers,
+        omits_consumers: response.awaiting_consumers.is_none(),
+        awaiting_consumers: response.awaiting_consumers.unwrap_or_default(),
         consumed: response.consumed,
         consumed_orderly: response.consumed_orderly,
-    })
+    }
 }
 
 fn convert(config: &TopicConfig) -> (String, TopicCopy) {
@@ -140,4 +181,65 @@ async fn within<T>(what: &str, query: impl Future<Output = Result<T, QueryError>
 
 fn observation<T>(value: Option<T>) -> Observation<T> {
     value.map_or(Observation::Unknown, Observation::Known)
+}
+
+#[cfg(test)]
+mod tests {
+    use client::mock_server::{self, MockResponse};
+    use planner::observed::GroupState;
+    use protocol::codes::RequestCode;
+    use serde_json::json;
+
+    use super::*;
+    use crate::Master;
+
+    /// Starts a master that responds as version 0.3 does.
+    async fn old_master() -> String {
+        let config = |name: &str| TopicConfig { topic_name: name.to_owned(), ..TopicConfig::default() };
+        let all = ["unread", "browsed", "read", "%RETRY%G", "GANTRY_JMS_REPLY_TOPIC", "mq"];
+
+        mock_server::start(move |request| {
+            let body = match RequestCode(request.code) {
+                RequestCode::GET_ORDERED_TOPICS => {
+                    let named: TopicNames = serde_json::from_slice(&request.body).unwrap();
+                    json!({ "topics": Vec::from_iter(named.topics.iter().map(|name| config(name))) })
+                }
+                RequestCode::GET_ALL_TOPIC_CONFIG => {
+                    let table =
+                        serde_json::Map::from_iter(all.map(|name| (name.to_owned(), json!(config(name)))));
+                    json!({ "topicConfigTable": table })
+                }
+                RequestCode::GET_ALL_CONSUMER_OFFSET => {
+                    json!({ "offsetTable": { "read@G": { "0": 1 }, "browsed@TOOLS_CONSUMER": { "0": 1 } } })
+                }
+                RequestCode::GET_SYSTEM_TOPIC_LIST_FROM_BROKER => {
+                    json!({ "topicList": ["mq", "mq-broker-0"] })
+                }
+                code => panic!("{code:?}"),
+            };
+            MockResponse::body(body.to_string().into_bytes())
+        })
+        .await
+    }
+
+    #[tokio::test]
+    async fn topics_without_consumers_are_found_on_a_master_of_0_3_once_its_upgrade_begins() {
+        let group = Group {
+            index: 0,
+            state: GroupState::Active,
+            master: Some(Master { name: "mq-broker-0".to_owned(), address: old_master().await }),
+            master_is_ready: true,
+            follows_archive: false,
+        };
+
+        for (is_upgraded, expected) in [(false, &[][..]), (true, &["browsed", "unread"])] {
+            let groups = Groups { groups: vec![group.clone()], is_upgraded, ..Groups::default() };
+            let observed = topics(&groups.caller.connections(), &groups).await;
+
+            let master = observed.masters[&0].known().unwrap();
+            assert_eq!(Vec::from_iter(&master.awaiting_consumers), expected);
+            assert_eq!(Vec::from_iter(master.topics.keys()), expected);
+            assert_eq!(master.consumed.contains("read"), is_upgraded);
+        }
+    }
 }

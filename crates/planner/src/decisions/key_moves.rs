@@ -32,8 +32,7 @@ pub(crate) fn plan(desired: &Desired, outcome: &mut Outcome) -> Vec<Step> {
     let mut waits = Vec::new();
     let mut active = Vec::new();
     let mut blocked = Vec::new();
-    let restart_changes_routes = outcome.rollout.changes_routes || stop_changes_routes(desired);
-    let input = Input { restart_changes_routes, ..input(desired) };
+    let input = input(desired);
     for (topic, decision) in input.decide() {
         if (is_stopping && !decision.stores_current_list())
             || (desired.is_paused() && !input.has_closed_queues(topic))
@@ -110,22 +109,17 @@ pub(super) fn hold_on_leaving(desired: &Desired, index: u32) -> Option<Hold> {
     input(desired).hold_on_leaving(index).filter(|_| !is_forced && !desired.follows(index))
 }
 
-pub(super) fn hold_on_restart(desired: &Desired, restart_changes_routes: bool) -> Option<Waiting> {
-    let input = Input { restart_changes_routes, ..input(desired) };
+pub(super) fn hold_on_restart(desired: &Desired) -> Option<Waiting> {
+    let input = input(desired);
     let message = format!("members restart when topic {} has its fixed queue list", input.hold_on_restart()?);
     Some(Waiting::pending(WaitReason::MovingKeys, message))
 }
 
-/// Returns a topic whose list some broker group must store before the brokers stop.
+/// Returns a topic whose list some broker group must store before the brokers stop. They return to the routes one by one.
 pub(super) fn hold_on_stop(desired: &Desired) -> Option<String> {
-    let input = Input { restart_changes_routes: stop_changes_routes(desired), ..input(desired) };
+    let input = input(desired);
     let due = input.decide().into_iter().find(|(_, decision)| decision.stores_current_list());
     due.map(|(topic, _)| topic.to_owned())
-}
-
-/// Broker groups return to the routes one by one when the cluster starts again.
-fn stop_changes_routes(desired: &Desired) -> bool {
-    desired.spec().stopped && desired.observed.topics.masters.len() > 1
 }
 
 /// Returns whether a broker group in this state accepts messages, apart from restarts.
@@ -199,7 +193,6 @@ pub(crate) fn input<'a>(desired: &Desired<'a>) -> Input<'a> {
         discovery_time: times.read_only,
         ignore_idle_after: Some(times.ignore_idle_groups_after).filter(|time| drops_idle && !time.is_zero()),
         infers_order: !is_before_1(&desired.effective.version),
-        restart_changes_routes: false,
         now: desired.now.as_second(),
     }
 }

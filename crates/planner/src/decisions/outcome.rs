@@ -42,6 +42,4 @@ pub(crate) struct Rollout {
     pub(crate) outdated: usize,
     pub(crate) total: usize,
     pub(crate) current: Option<String>,
-    /// Whether it has yet to take a broker group out of the routes.
-    pub(crate) changes_routes: bool,
 }

@@ -65,7 +65,6 @@ pub(crate) fn decide_rollout(
     outcome.rollout.total += total;
     outcome.rollout.outdated += outdated;
     outcome.rollout.reason = members().find_map(|member| member.outdated.clone()).unwrap_or_default();
-    outcome.rollout.changes_routes = views.len() > 1 && views.iter().any(rollout::Group::will_pause_writes);
 
     let rollout = &spec.brokers.rollout;
     let begun = outdated < total || views.iter().any(|group| group.read_only);
@@ -82,7 +81,7 @@ pub(crate) fn decide_rollout(
     let rules = rollout::Rules {
         max_groups: usize::try_from(rollout.max_groups_in_parallel).unwrap_or(1),
         acks: usize::try_from(desired.effective.brokers.required_acks).unwrap_or(usize::MAX),
-        hold: hold.or_else(|| hold_on_restart(desired, outcome.rollout.changes_routes)),
+        hold: hold.or_else(|| hold_on_restart(desired)),
         hold_masters,
         pause: desired.validated.times().pause_between,
         routes_since: routes_since(observed, phase),
@@ -110,7 +109,7 @@ fn routes_since(observed: &ObservedMembers, phase: &PriorRestarts) -> Option<Tim
 
 /// Returns why no restart of name servers or controllers may begin at this time.
 pub(super) fn hold(desired: &Desired) -> Option<Waiting> {
-    others_restart(desired).or_else(|| window_is_closed(desired)).or_else(|| hold_on_restart(desired, false))
+    others_restart(desired).or_else(|| window_is_closed(desired)).or_else(|| hold_on_restart(desired))
 }
 
 fn others_restart(desired: &Desired) -> Option<Waiting> {

@@ -52,11 +52,6 @@ impl Group {
         self.read_only && self.members.iter().all(|member| member.ready)
     }
 
-    /// Whether the group has restarts ahead, during some of which it may accept no messages.
-    pub(crate) fn will_pause_writes(&self) -> bool {
-        self.members.iter().any(|member| member.outdated.is_some()) && !self.has_spare_replica()
-    }
-
     /// Whether any one member can restart while the others accept messages. An elected master switches over on its own
     /// when it shuts down.
     fn has_spare_replica(&self) -> bool {

@@ -26,6 +26,8 @@ pub struct MasterTopics {
     pub awaiting_consumers: BTreeSet<String>,
     /// Those of `topics` that have a consumer group on this master.
     pub consumed: BTreeSet<String>,
+    /// Whether those two are unknown, because its version is 0.3 and its offsets were not read.
+    pub omits_consumers: bool,
     /// The topics that have orderly consumers, if its version is 0.3. Later ones set [`TopicCopy::needs_list`].
     pub consumed_orderly: BTreeSet<String>,
 }

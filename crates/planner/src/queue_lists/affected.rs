@@ -27,7 +27,7 @@ impl Input<'_> {
             };
             status.placed.extend(topic.placement().map(entry));
 
-            if let Some(layout) = topic.newest() {
+            if let Some(layout) = topic.newest().filter(|layout| !layout.is_provisional()) {
                 let hosts = layout.list.groups().into_iter().filter_map(|name| topic.host_named(name));
                 let spread = topic.spread() == Some(SPREAD_ALWAYS);
                 status.ordered.push(TopicGroups { spread, ..entry(&hosts.map(|host| host.index).collect()) });

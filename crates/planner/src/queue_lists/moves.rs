@@ -29,6 +29,9 @@ fn decide_change(topic: &Topic) -> Result<Option<ListChange>, Wait> {
     if let Some(why) = topic.reason_against_list() {
         return Ok(remove(topic, why));
     }
+    if topic.has_needless_list() {
+        return Ok(remove(topic, "no consumer needs the order of its messages"));
+    }
 
     let Some(current) = topic.newest() else { return fix(topic) };
     if let Some(change) = copy_newest(topic, current) {
@@ -49,7 +52,7 @@ fn decide_change(topic: &Topic) -> Result<Option<ListChange>, Wait> {
 
     match target::next(topic, current) {
         Some(next) => advance(topic, current, &next).map(Some),
-        None if prepared.is_empty() => Ok(None),
+        None if prepared.is_empty() => Ok(confirm(topic, current)),
         None => {
             let writes = prepared.iter().map(|host| host.write(current, Phase::Stable)).collect();
             Ok(Some(change(topic, ChangeKind::Cancel, writes, "its keys no longer need to move")))
@@ -69,21 +72,49 @@ fn remove(topic: &Topic, why: &str) -> Option<ListChange> {
 
 fn fix(topic: &Topic) -> Result<Option<ListChange>, Wait> {
     let Some(first) = target::first(topic).filter(|_| topic.needs_list()) else { return Ok(None) };
+    if let Some(wait) = wait_for_first_list(topic) {
+        // Nobody has asked for a provisional list, so its wait would only hide the outage in the status.
+        return if first.is_provisional() { Ok(None) } else { Err(wait) };
+    }
+
+    let until = if first.is_provisional() { ", at least until its first consumer group" } else { "" };
+    let reason = format!("its queue list is fixed as {}{until}", first.list.order_conf());
+    Ok(Some(change(topic, ChangeKind::Fix, first_writes(topic, &first), &reason)))
+}
+
+fn wait_for_first_list(topic: &Topic) -> Option<Wait> {
     if let Some((index, _)) = topic.input.unknown_groups().find(|(_, group)| group.has_producers) {
-        return Err(Wait::Master(index));
+        return Some(Wait::Master(index));
     }
-    if topic.name_servers().all(|lists| *lists == NameServerLists::Unsupported) {
-        return Err(Wait::NameServers);
-    }
+    topic.name_servers().all(|lists| *lists == NameServerLists::Unsupported).then_some(Wait::NameServers)
+}
 
-    // The other broker groups get the topic without queues. They keep its route while the listed ones are down, when a
-    // new producer would otherwise create the topic elsewhere.
-    let hosts = topic.hosts.iter().filter(|host| host.copy.is_some() || host.group.has_producers);
-    let mut writes = Vec::from_iter(hosts.map(|host| host.write(&first, Phase::Stable)));
+/// With a lasting list, the other broker groups get the topic without queues. They keep its route while the listed ones are
+/// down, when a new producer would otherwise create the topic elsewhere. Such copies would outlive a provisional list.
+fn first_writes(topic: &Topic, first: &Layout) -> Vec<ListWrite> {
+    let gets_list =
+        |host: &&Host| host.copy.is_some() || (host.group.has_producers && !first.is_provisional());
+    let mut writes =
+        Vec::from_iter(topic.hosts.iter().filter(gets_list).map(|host| host.write(first, Phase::Stable)));
     writes.sort_by_key(|write| write.creates);
+    writes
+}
 
-    let reason = format!("its queue list is fixed as {}", first.list.order_conf());
-    Ok(Some(change(topic, ChangeKind::Fix, writes, &reason)))
+/// Makes a provisional list last, so that it no longer depends on the one master that has seen an orderly consumer. No move
+/// may be pending.
+fn confirm(topic: &Topic, current: &Layout) -> Option<ListChange> {
+    if !current.is_provisional() || !topic.is_ordered() {
+        return None;
+    }
+
+    let lasting = Layout { revision: Layout::FIRST, ..current.clone() };
+    let writes = first_writes(topic, &lasting);
+    Some(change(
+        topic,
+        ChangeKind::Copy,
+        writes,
+        "its queue list stays, because the order of its messages matters",
+    ))
 }
 
 fn copy_newest(topic: &Topic, newest: &Layout) -> Option<ListChange> {
@@ -194,7 +225,7 @@ fn preparation_time(topic: &Topic, current: &Layout, next: &Layout) -> Duration 
     let opens_queues = next.list.runs().any(|run| run.queues > current.list.queues_on(&run.group));
     if !opens_queues {
         Duration::ZERO
-    } else if current.revision == 1 {
+    } else if current.is_first() {
         topic.input.discovery_time
     } else {
         topic.input.discovery_time.max(ROUTE_TIME)

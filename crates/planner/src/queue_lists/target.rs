@@ -14,6 +14,7 @@ pub(super) fn first(topic: &Topic) -> Option<Layout> {
     let layout =
         Layout::first(hosts.map(|host| (host.list_name().to_owned(), host.writable_queues())).collect())?;
     Some(Layout {
+        revision: if topic.is_ordered() { Layout::FIRST } else { Layout::PROVISIONAL },
         placement: topic.placement().cloned(),
         spread: topic.spread().map(str::to_owned),
         ..layout
@@ -51,7 +52,7 @@ pub(super) fn next(topic: &Topic, current: &Layout) -> Option<Layout> {
             recorded.insert(group.to_owned(), queues);
         }
     }
-    Some(Layout { revision: current.revision.checked_add(1)?, list, declared: recorded, placement, spread })
+    Some(Layout { revision: current.next_revision()?, list, declared: recorded, placement, spread })
 }
 
 fn decide_list(topic: &Topic, current: &Layout, declared: &[(&str, u32)]) -> Option<QueueList> {

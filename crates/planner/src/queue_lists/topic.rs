@@ -19,6 +19,8 @@ pub(super) struct Host<'a> {
     pub(super) index: u32,
     pub(super) group: &'a BrokerGroup,
     pub(super) copy: Option<&'a TopicCopy>,
+    /// Its name in the topic's lists, as long as it stores none.
+    name: &'a str,
 }
 
 impl Input<'_> {
@@ -43,11 +45,6 @@ impl Input<'_> {
         all.filter(|(index, group)| group.state != GroupState::Joining && self.is_unknown(*index))
     }
 
-    /// Returns whether the queues of a topic without a list are about to change.
-    fn changes_routes(&self) -> bool {
-        self.restart_changes_routes || self.groups.values().any(|group| group.state != GroupState::Active)
-    }
-
     pub(super) fn topic<'a>(&'a self, name: &'a str) -> Topic<'a> {
         let host = |(index, group): (&u32, &'a BrokerGroup)| {
             let master = self.master(*index)?;
@@ -56,12 +53,20 @@ impl Input<'_> {
                 .topics
                 .get(name)
                 .filter(|copy| group.state != GroupState::Joining || !copy.declines_list);
-            Some(Host { index: *index, group, copy })
+            Some(Host { index: *index, group, copy, name: &group.name })
         };
 
         let mut hosts = Vec::from_iter(self.groups.iter().filter_map(host));
         hosts.sort_by_key(|host| &host.group.name);
-        Topic { name, input: self, hosts }
+        let mut topic = Topic { name, input: self, hosts };
+
+        let unclaimed = topic.unclaimed_names();
+        for host in &mut topic.hosts {
+            let has_index =
+                |name: &&&str| name.rsplit('-').next().and_then(|end| end.parse().ok()) == Some(host.index);
+            host.name = unclaimed.iter().find(has_index).unwrap_or(&host.name);
+        }
+        topic
     }
 }
 
@@ -77,6 +82,14 @@ impl<'a> Topic<'a> {
 
     pub(super) fn newest(&self) -> Option<&'a Layout> {
         self.states().map(|(_, state)| &state.current).max()
+    }
+
+    /// Returns the names in the list that no broker group stores as its own. A copy of the cluster can have other broker
+    /// names, and each group's archive can end before or after the list was stored.
+    fn unclaimed_names(&self) -> BTreeSet<&'a str> {
+        let mut names = self.newest().map(|layout| layout.list.groups()).unwrap_or_default();
+        names.retain(|name| !self.states().any(|(_, state)| state.group == *name));
+        names
     }
 
     pub(super) fn host(&self, index: u32) -> Option<&Host<'a>> {
@@ -99,21 +112,30 @@ impl<'a> Topic<'a> {
 
     /// Returns whether the topic is or may be ordered, and producers would get its list.
     pub(super) fn needs_list(&self) -> bool {
-        let is_declared = self.copies().any(|copy| copy.needs_list);
-        let is_inferred = self.input.infers_order && (self.has_orderly_consumer() || self.is_at_risk());
-        (is_declared || is_inferred) && self.reason_against_list().is_none()
+        (self.is_ordered() || self.awaits_consumers()) && self.reason_against_list().is_none()
     }
 
-    fn has_orderly_consumer(&self) -> bool {
-        self.masters().any(|master| master.consumed_orderly.contains(self.name))
+    /// Returns whether its settings or its clients show that the order matters.
+    pub(super) fn is_ordered(&self) -> bool {
+        let has_orderly_consumer =
+            || self.masters().any(|master| master.consumed_orderly.contains(self.name));
+        self.copies().any(|copy| copy.needs_list) || (self.input.infers_order && has_orderly_consumer())
     }
 
-    /// Returns whether keys could move before the first consumer shows that their order matters. A producer's queue
-    /// selector leaves no trace, and that consumer reads from the first message.
-    fn is_at_risk(&self) -> bool {
-        self.input.changes_routes()
+    /// Returns whether a first consumer may still show that. A producer's queue selector leaves no trace, and that consumer
+    /// reads from the first message.
+    fn awaits_consumers(&self) -> bool {
+        self.input.infers_order
             && self.masters().any(|master| master.awaiting_consumers.contains(self.name))
             && !self.masters().any(|master| master.consumed.contains(self.name))
+    }
+
+    /// Returns whether it has a provisional list that no consumer needs. Any master may be the only one to know better.
+    pub(super) fn has_needless_list(&self) -> bool {
+        self.newest().is_some_and(Layout::is_provisional)
+            && !self.needs_list()
+            && self.input.unknown_groups().next().is_none()
+            && !self.masters().any(|master| master.omits_consumers)
     }
 
     fn masters(&self) -> impl Iterator<Item = &MasterTopics> {
@@ -163,7 +185,7 @@ impl<'a> Host<'a> {
 
     /// Returns the name of the broker group in the topic's lists.
     pub(super) fn list_name(&self) -> &'a str {
-        self.state().map_or(&self.group.name, |state| &state.group)
+        self.state().map_or(self.name, |state| &state.group)
     }
 
     /// Returns how many queues it would have in the route of an ordinary topic.

@@ -21,14 +21,14 @@ pub struct TopicNames {
 #[serde(rename_all = "camelCase", default)]
 pub struct OrderedTopics {
     /// Those of `topics` that have messages but no consumer group here, and whose settings do not say whether they are
-    /// ordered.
-    pub awaiting_consumers: BTreeSet<String>,
+    /// ordered. Version 0.3 reports neither these nor `consumed`.
+    pub awaiting_consumers: Option<BTreeSet<String>>,
     /// Those of `topics` that have a consumer group here.
     pub consumed: BTreeSet<String>,
     /// The topics that have orderly consumers, but need no fixed queue list by their settings. Only version 0.3
     /// reports them. Later brokers store that in the settings.
     pub consumed_orderly: BTreeSet<String>,
-    /// The topics that need a fixed queue list, have a placement or await consumers, and those that the request names.
+    /// The topics that need or have a fixed queue list, have a placement or await consumers, and those that the request names.
     pub topics: Vec<TopicConfig>,
 }
 

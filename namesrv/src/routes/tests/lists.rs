@@ -56,6 +56,21 @@ fn the_latest_valid_list_is_served_while_a_group_registers_it() {
 }
 
 #[test]
+fn a_provisional_list_takes_no_producers_from_a_writable_group_that_lacks_it() {
+    let own = || listed("a", "0/a:4");
+    let cases = [
+        (listed("b", "0/a:4"), Some("0/a:4")),
+        (broker("b", 0, "b:1"), None),
+        (listed("b", "0/b:4"), None),
+        (copy("b", "b", "0/Z:4", 4), Some("0/a:4")),
+    ];
+
+    for (other, expected) in cases {
+        assert_eq!(served(&table(&PLAIN, [own(), other])).as_deref(), expected);
+    }
+}
+
+#[test]
 fn a_restarted_name_server_serves_the_whole_list_whichever_group_registers_first() {
     let go_list = |routes: &Routes| {
         let entries = go_route(routes).queue_datas.into_iter().enumerate();

@@ -30,12 +30,19 @@ pub fn list(broker: &Broker, also: &TopicNames) -> OrderedTopics {
     let is_named = |name: &String| also.topics.contains(name) || awaiting_consumers.contains(name);
 
     let all = broker.topics.snapshot().topics.into_iter();
-    let wanted = all.filter(|topic| is_ordered_or_placed(topic) || is_named(&topic.topic_name));
-    let topics = Vec::from_iter(wanted.map(|topic| (*topic).clone()));
+    let wanted =
+        Vec::from_iter(all.filter(|topic| is_ordered_or_placed(topic) || is_named(&topic.topic_name)));
+    let names = || wanted.iter().map(|topic| &topic.topic_name);
+    let consumed = names().filter(|name| has_offsets(broker, name)).cloned().collect();
 
-    let names = topics.iter().map(|topic| &topic.topic_name);
-    let consumed = names.filter(|name| has_offsets(broker, name)).cloned().collect();
-    OrderedTopics { awaiting_consumers, consumed, topics, ..OrderedTopics::default() }
+    // An orderly consumer marks a topic before it commits. Settings from before the offsets could lack its mark.
+    let topics = names().filter_map(|name| broker.topics.get(name)).map(|topic| (*topic).clone()).collect();
+    OrderedTopics {
+        awaiting_consumers: Some(awaiting_consumers),
+        consumed,
+        topics,
+        ..OrderedTopics::default()
+    }
 }
 
 /// Pauses sends to some queues, and makes their consumers commit.
@@ -155,6 +162,7 @@ fn check_consumed(
 
 fn is_ordered_or_placed(topic: &TopicConfig) -> bool {
     (declared::needs_list(&topic.attributes, topic.order)
+        || queue_list::has_list(&topic.attributes)
         || topic.attributes.contains_key(declared::PLACEMENT))
         && !names::is_group_topic(&topic.topic_name)
 }

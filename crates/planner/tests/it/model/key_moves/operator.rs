@@ -72,7 +72,6 @@ impl Operator {
             discovery_time: Duration::from_secs(self.discovery_s),
             ignore_idle_after: None,
             infers_order: true,
-            restart_changes_routes: false,
             now: cluster.now,
         };
         advance_groups(cluster, &input)?;

@@ -1,10 +1,10 @@
 //! Scaling with an ordered topic under the whole planner: permissions, conditions, status and events.
 
 use manifest::versions::CURRENT;
-use planner::dry_run::settled;
-use planner::observed::{GroupState, NameServerLists, Observation, OperatorSettings};
+use planner::observed::{GroupState, NameServerLists, Observation};
 use planner::queue_lists::ChangeKind;
 use planner::step::Action;
+use queue_list::{Layout, LayoutState, Phase};
 use serde_json::json;
 
 use super::brokers::{Cluster, TOPIC, name};
@@ -97,7 +97,10 @@ impl Scenario {
         self.world.ordered_topics = self.cluster.observed();
         for (index, master) in &mut self.world.ordered_topics.masters {
             if let Observation::Known(master) = master {
-                master.topics.values_mut().for_each(|copy| copy.needs_list |= copy.state.is_some());
+                master.topics.values_mut().for_each(|copy| {
+                    copy.needs_list |=
+                        copy.state.as_ref().is_some_and(|state| !state.current.is_provisional())
+                });
                 master.consumed_orderly.extend(self.reports_locks.then(|| TOPIC.to_owned()));
 
                 if self.awaits_consumers_on.contains(index) {
@@ -111,6 +114,14 @@ impl Scenario {
 
     fn has_list(&self) -> bool {
         self.cluster.route().1.is_some()
+    }
+
+    fn revisions(&self) -> Vec<Option<u32>> {
+        self.cluster
+            .brokers
+            .values()
+            .map(|broker| Some(broker.topic.state.as_ref()?.current.revision))
+            .collect()
     }
 
     fn list(&self) -> String {
@@ -187,9 +198,6 @@ fn a_topic_with_locks_keeps_its_keys_in_a_scale_out_that_comes_with_the_upgrade(
 #[test]
 fn a_topic_without_consumers_gets_its_list_before_a_group_joins() {
     let mut scenario = Scenario::without_consumers();
-    scenario.run();
-    assert!(!scenario.has_list(), "its route has not changed yet");
-
     scenario.accepts_changes = false;
     scenario.cluster.add_group(GroupState::Joining);
     scenario.edit("groups: 3");
@@ -273,34 +281,89 @@ fn a_topic_that_is_consumed_on_any_master_or_declines_gets_no_list_in_a_scale_ou
 }
 
 #[test]
-fn a_restart_gives_a_topic_without_consumers_a_list_only_if_it_changes_the_route() {
+fn a_topic_without_consumers_gets_a_provisional_list_at_once_except_in_version_0_3() {
     let mut scenario = Scenario::without_consumers();
+    scenario.run();
+    assert_eq!(scenario.revisions(), [Some(0); 2]);
+    assert_eq!(scenario.world.live_plan().status.topics.ordered, []);
+
+    let mut old = Scenario { reports_locks: false, awaits_consumers_on: &[0, 1], ..Scenario::with_locks() };
+    old.run();
+    assert!(!old.has_list());
+}
+
+#[test]
+fn a_provisional_list_ends_with_a_concurrent_consumer_when_every_master_has_responded() {
+    let mut scenario = Scenario::without_consumers();
+    scenario.run();
+
+    scenario.awaits_consumers_on = &[1];
     scenario.observe();
-    let now = scenario.world.now;
+    scenario.world.ordered_topics.masters.insert(1, Observation::Unknown);
+    let steps = scenario.world.live_plan().steps;
+    assert!(!steps.iter().any(|step| matches!(step.action, Action::ChangeQueueLists(_))), "{steps:?}");
 
-    let cases = [
-        (CURRENT, "Async", "Async", true),
-        (CURRENT, "Async", "Controller", true),
-        (CURRENT, "Controller", "Controller", false),
-        ("0.3.0", "Async", "Async", false),
-    ];
-    for (version, from, to, expected) in cases {
-        let read = |mode: &str, max_message_size: &str| {
-            let brokers = json!({
-                "groups": 2, "replicasPerGroup": 3, "replication": { "mode": mode }, "storage": { "size": "10Gi" },
-                "config": { "maxMessageSize": max_message_size },
-            });
-            let spec = json!({ "version": version, "nameServers": { "replicas": 1 }, "brokers": brokers });
-            manifest::read(&json!({ "metadata": { "name": "mq" }, "spec": spec })).unwrap()
-        };
-        let mut observed = settled(&read(from, "4MiB"), &OperatorSettings::default(), now);
-        observed.topics = scenario.world.ordered_topics.clone();
+    scenario.run();
+    assert_eq!(scenario.revisions(), [None; 2]);
+}
 
-        let steps = planner::plan(&read(to, "8MiB"), &observed, now).steps;
+#[test]
+fn a_provisional_list_lasts_when_any_master_has_seen_an_orderly_consumer() {
+    let mut scenario = Scenario::without_consumers();
+    scenario.run();
 
-        let fixes = steps.iter().any(|step| step.event == Some("QueueListFixed"));
-        assert_eq!(fixes, expected, "{version}: {from} to {to}");
+    scenario.awaits_consumers_on = &[];
+    scenario.cluster.broker(1).topic.needs_list = true;
+    scenario.run();
+    assert_eq!((scenario.revisions(), &*scenario.list()), (vec![Some(1); 2], "g0:4;g1:4"));
+
+    scenario.cluster.broker(1).topic.needs_list = false;
+    scenario.run();
+    assert!(scenario.has_list());
+}
+
+#[test]
+fn a_move_that_waits_for_the_first_consumer_ends_or_completes_with_it() {
+    for is_orderly in [false, true] {
+        let mut scenario = Scenario::without_consumers();
+        scenario.cluster.consumer_is_offline = true;
+        scenario.edit("groups: 1");
+
+        scenario.awaits_consumers_on = &[];
+        scenario.cluster.consumer_is_offline = false;
+        scenario.cluster.broker(1).topic.needs_list = is_orderly;
+        scenario.run();
+
+        assert_eq!(scenario.world.groups(), [0]);
+        assert_eq!(scenario.revisions()[0], is_orderly.then_some(2));
     }
+}
+
+#[test]
+fn a_provisional_list_stays_while_a_master_has_not_said_which_topics_have_consumers() {
+    let mut scenario = Scenario::without_consumers();
+    scenario.run();
+
+    scenario.world.ordered_topics = scenario.cluster.observed();
+    if let Some(Observation::Known(master)) = scenario.world.ordered_topics.masters.get_mut(&1) {
+        master.omits_consumers = true;
+    }
+
+    let steps = scenario.world.live_plan().steps;
+    assert!(!steps.iter().any(|step| matches!(step.action, Action::ChangeQueueLists(_))), "{steps:?}");
+}
+
+#[test]
+fn a_restored_copy_with_another_name_completes_a_list_that_only_one_archive_had() {
+    let mut scenario = Scenario::new();
+    let current: Layout = "1/old-broker-0:4;old-broker-1:4/old-broker-0:4;old-broker-1:4//".parse().unwrap();
+    let state =
+        |group: &str| LayoutState { group: group.to_owned(), current: current.clone(), phase: Phase::Stable };
+    scenario.cluster.broker(0).topic.state = Some(state("old-broker-0"));
+
+    scenario.run();
+
+    assert_eq!(scenario.cluster.broker(1).topic.state, Some(state("old-broker-1")));
 }
 
 #[test]
