@@ -3,6 +3,7 @@
 
 use std::fs;
 
+use planner::Timestamp;
 use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, LONG};
@@ -11,9 +12,11 @@ use crate::kube::{Kube, run};
 use crate::load::{Load, Options};
 use crate::modes::Modes;
 use crate::say;
+use crate::tools::{combined_output, gantry};
 use crate::upgrade::{RELEASE, install_release, replace_operator, set_version};
 
 const NAME: &str = "old";
+const UNREAD: &str = "never-read";
 const APPLIED: &str = include_str!("stored_defaults/applied.yaml");
 /// The spec that the definition of 0.3.0 makes of that file. [`from_release`] checks that.
 const STORED_SPEC: &str = include_str!("stored_defaults/stored-spec.json");
@@ -72,6 +75,7 @@ fn upgrade(cluster: &Cluster<'_>, load: &Load, old_file: Value) -> String {
         cluster.patch(&json!({ "version": VERSION }).to_string())
     });
     restore(cluster, &stored);
+    store_unread_message(cluster);
     assert_eq!(load.status().failed, 0, "sends failed before the upgrade");
     say!(
         "stored-defaults",
@@ -84,6 +88,7 @@ fn upgrade(cluster: &Cluster<'_>, load: &Load, old_file: Value) -> String {
     file["spec"]["version"] = json!(VERSION);
     apply(cluster, Tool::Apply, &file);
     set_version(cluster, VERSION);
+    assert_listed_before_restarts(cluster);
 
     reapply(cluster, &MERGING, &file, Modes { rejects_sends_when_full: true, ..Modes::OLD });
     let stored = spec(cluster);
@@ -102,6 +107,29 @@ fn upgrade(cluster: &Cluster<'_>, load: &Load, old_file: Value) -> String {
     let acknowledged = load.status().acknowledged;
     load.until("messages flow", LONG, |counts| counts.acknowledged > acknowledged + 20);
     format!("durable by the changelog's steps, and no old file changed a mode; {}", load.verify().summary())
+}
+
+fn store_unread_message(cluster: &Cluster<'_>) {
+    for words in [&["topic", "create", UNREAD][..], &["produce", UNREAD, "--body", "x"]] {
+        let output = gantry(&cluster.namespace, words);
+        assert!(output.status.success(), "{}", combined_output(&output));
+    }
+}
+
+/// A restart of a fixed master would move the keys of the topic that has no consumer group.
+fn assert_listed_before_restarts(cluster: &Cluster<'_>) {
+    let events =
+        cluster.kube.list(&format!("/apis/events.k8s.io/v1/namespaces/{}/events", cluster.namespace));
+    let is_listing =
+        |event: &&Value| event["reason"] == "QueueListFixed" && event["note"].to_string().contains(UNREAD);
+    let listing = events.iter().find(is_listing).expect("the topic gets a list");
+
+    let time = |text: &Value| {
+        text.as_str().and_then(|text| text.parse::<Timestamp>().ok()).expect("a time").as_second()
+    };
+    for pod in cluster.pods(&format!("{NAME}-broker-")) {
+        assert!(time(&listing["eventTime"]) <= time(&pod["metadata"]["creationTimestamp"]), "{listing}");
+    }
 }
 
 /// Applies a file with each tool. The cluster must have these modes before and after each, and keep its pods.
