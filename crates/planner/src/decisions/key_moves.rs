@@ -111,15 +111,21 @@ pub(super) fn hold_on_leaving(desired: &Desired, index: u32) -> Option<Hold> {
 
 pub(super) fn hold_on_restart(desired: &Desired) -> Option<Waiting> {
     let input = input(desired);
-    let message = format!("members restart when topic {} has its fixed queue list", input.hold_on_restart()?);
+    let message = format!("members restart when {}", list_condition(input.hold_on_restart()?));
     Some(Waiting::pending(WaitReason::MovingKeys, message))
 }
 
-/// Returns a topic whose list some broker group must store before the brokers stop. They return to the routes one by one.
+/// Returns what the brokers wait for before they stop. They return to the routes one by one, so due lists come first.
 pub(super) fn hold_on_stop(desired: &Desired) -> Option<String> {
     let input = input(desired);
     let due = input.decide().into_iter().find(|(_, decision)| decision.stores_current_list());
-    due.map(|(topic, _)| topic.to_owned())
+    due.map(|(topic, _)| list_condition(topic))
+}
+
+fn list_condition(topic: &str) -> String {
+    format!(
+        "topic {topic} has its fixed queue list; if that cannot be stored, run gantry topic create {topic} --ordered=false"
+    )
 }
 
 /// Returns whether a broker group in this state accepts messages, apart from restarts.

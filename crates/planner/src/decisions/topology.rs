@@ -175,11 +175,8 @@ pub(super) fn stopped_replicas(
         return current;
     }
 
-    if let Some(topic) = key_moves::hold_on_stop(desired) {
-        let message = format!(
-            "broker group {index} stops when topic {topic} has its fixed queue list; if that cannot be stored, run \
-             gantry topic create {topic} --ordered=false"
-        );
+    if let Some(condition) = key_moves::hold_on_stop(desired) {
+        let message = format!("broker group {index} stops when {condition}");
         outcome.waiting.push(Waiting::pending(WaitReason::Stopped, message));
         return current;
     }
