@@ -129,6 +129,13 @@ impl Application {
         samples.into_iter().map(|sample| sample.client).collect()
     }
 
+    /// Returns what a client has reported since a time.
+    pub fn errors(&self, client: &str, since: Duration) -> Vec<String> {
+        let text = self.workload.record_since(since);
+        let note = format!(" note {client} ");
+        text.lines().filter_map(|line| Some(line.split_once(&note)?.1.to_owned())).collect()
+    }
+
     pub fn record_event(&mut self, text: &str) {
         self.workload.record_event(text);
     }

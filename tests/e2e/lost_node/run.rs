@@ -111,8 +111,9 @@ impl<'a> Run<'a> {
         for Sample { client, effect, .. } in self.application.samples(begin..now(), &servers::brokers()) {
             if !effect.failures.is_empty() {
                 failures.push(format!(
-                    "{client}: sends failed {:?} after the edit of the listener",
-                    effect.failures
+                    "{client}: sends failed {:?} after the edit of the listener: {:?}",
+                    effect.failures,
+                    self.application.errors(&client, begin)
                 ));
             }
         }
