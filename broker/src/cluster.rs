@@ -5,6 +5,7 @@
 //! | [`role`] | changes of role, the slave, and the exchange with the controllers |
 //! | [`name_servers`] | registration with the name servers |
 //! | [`archive`] | backup to object storage, restores, long retention and standby sites |
+//! | `first_lists` | a topic's first queue list, from its route |
 //! | [`repair`] | repair of damaged data from the other replicas |
 //! | `followed_log`, `table_sync` | how a replica takes over the log and the tables of another |
 //! | [`damage`], [`disk_health`] | damaged data, and a disk that stalls or fails |
@@ -14,6 +15,7 @@ pub mod archive;
 pub mod damage;
 pub mod disk_health;
 pub mod features;
+mod first_lists;
 pub(crate) mod followed_log;
 pub mod identity;
 pub mod name_servers;

@@ -1,7 +1,7 @@
 //! The queues of a JMS connection's messages that have no message group. No I/O.
 //!
 //! A hash chooses the queue, so that all gateways agree. Its result changes with the route until the topic has its fixed
-//! queue list, and an outage delays that list. So a connection stays with the queue that has its earlier messages.
+//! queue list, which follows the first message. So a connection stays with the queue that has its earlier messages.
 
 use std::collections::HashMap;
 

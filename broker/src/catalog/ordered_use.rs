@@ -10,7 +10,7 @@
 //! | JMS producer | any message, because the gateway chooses its queue by a key |
 //!
 //! A producer with a queue selector shows nothing. So a master also reports the topics that no consumer has used yet, which
-//! get a provisional list.
+//! get a provisional list. A mark or a first message also asks this master for the list.
 
 use access::JMS_REPLY_TOPIC;
 use protocol::bodies::heartbeat::{ConsumeType, ConsumerData};
@@ -18,6 +18,7 @@ use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::mqtt::names::DEFAULT_TOPIC;
 use protocol::names;
 use queue_list::declared::{self, ORDERED};
+use queue_list::{Layout, has_list};
 use tracing::{debug, info};
 
 use super::metadata::Change;
@@ -68,15 +69,42 @@ pub fn mark(catalog: &Catalog, topic: &TopicConfig) {
     }
 }
 
+/// Asks for a topic's first list, if it needs one. Call it for a new mark, and for the first message of a queue.
+#[cold]
+pub fn request_list(catalog: &Catalog, topic: &TopicConfig) {
+    if wanted_revision(catalog, topic).is_some() {
+        catalog.due_lists.add(&topic.topic_name);
+    }
+}
+
+/// Returns the revision of the first list that this master should store for a topic that is in use, if any.
+pub fn wanted_revision(catalog: &Catalog, topic: &TopicConfig) -> Option<u32> {
+    let name = &topic.topic_name;
+    let live = catalog.live.load();
+    // Only the operator sets `otherBrokerGroups`, so there is one to maintain the list. External name servers may not serve it.
+    let may_store = !live.other_groups.is_empty() && live.external_name_servers.is_empty();
+    if !may_store || has_list(&topic.attributes) || is_internal(catalog, topic) {
+        return None;
+    }
+    if declared::needs_list(&topic.attributes, topic.order) {
+        return Some(Layout::FIRST);
+    }
+
+    if !lacks_mark(catalog, topic) || has_offsets(catalog, name) {
+        return None;
+    }
+
+    // Start times come from all broker groups, so they also show a consumer group that has not been here yet.
+    let started = catalog.offsets.subscriptions.started_groups(name);
+    started.iter().all(|group| names::is_system_group(group)).then_some(Layout::PROVISIONAL)
+}
+
 /// Returns the topics with messages that their first consumer may still mark. Never blocks on I/O.
 pub fn awaiting_consumers(catalog: &Catalog) -> impl Iterator<Item = String> {
-    let has_messages = |name: &str| {
-        catalog.store.queues_of(name).iter().map(|queue| queue.bounds()).any(|(min, max)| min < max)
-    };
     let awaits = move |topic: &TopicConfig| {
         lacks_mark(catalog, topic)
             && !has_offsets(catalog, &topic.topic_name)
-            && has_messages(&topic.topic_name)
+            && has_messages(catalog, &topic.topic_name)
     };
 
     let stored = catalog.store.topics().into_iter().filter_map(|(name, _)| catalog.topics.get(&name));
@@ -89,43 +117,63 @@ pub fn has_offsets(catalog: &Catalog, topic: &str) -> bool {
     catalog.offsets.groups_of(topic).iter().any(|group| !names::is_system_group(group))
 }
 
+/// Returns whether a queue of a topic has a message.
+pub fn has_messages(catalog: &Catalog, topic: &str) -> bool {
+    catalog.store.queues_of(topic).iter().map(|queue| queue.bounds()).any(|(min, max)| min < max)
+}
+
 fn lacks_mark(catalog: &Catalog, topic: &TopicConfig) -> bool {
-    let name = &topic.topic_name;
     let is_decided =
         topic.attributes.contains_key(ORDERED) || declared::needs_list(&topic.attributes, topic.order);
-    // The trace topic is stored as an ordinary one. So is that of MQTT, to which no producer may send.
-    let is_internal = || {
-        names::is_group_topic(name)
-            || catalog.topics.is_system(name)
-            || [names::TRACE_TOPIC, JMS_REPLY_TOPIC].contains(&name.as_str())
-            || (name == DEFAULT_TOPIC && !perm::is_writeable(topic.perm))
-    };
-    !is_decided && !is_internal()
+    !is_decided && !is_internal(catalog, topic)
+}
+
+/// The trace topic is stored as an ordinary one. So is that of MQTT, to which no producer may send.
+fn is_internal(catalog: &Catalog, topic: &TopicConfig) -> bool {
+    let name = &topic.topic_name;
+    names::is_group_topic(name)
+        || catalog.topics.is_system(name)
+        || [names::TRACE_TOPIC, JMS_REPLY_TOPIC].contains(&name.as_str())
+        || (name == DEFAULT_TOPIC && !perm::is_writeable(topic.perm))
 }
 
 #[cold]
 fn store_mark(catalog: &Catalog, name: &str) {
+    let marked = update(catalog, name, |stored| {
+        let mut topic = lacks_mark(catalog, stored).then(|| stored.clone())?;
+        topic.attributes.insert(ORDERED.to_owned(), true.to_string());
+        Some(topic)
+    });
+
+    if let Some(topic) = marked {
+        info!(topic = name, "a client uses the topic in order, so it gets {ORDERED}=true");
+        request_list(catalog, &topic);
+    }
+}
+
+/// Replaces a topic's settings on a master, and returns the new ones if they are stored. Blocks on disk I/O.
+pub fn update(
+    catalog: &Catalog,
+    name: &str,
+    edit: impl FnOnce(&TopicConfig) -> Option<TopicConfig>,
+) -> Option<TopicConfig> {
     if !catalog.role.is_master() {
-        return;
+        return None;
     }
 
-    // The topic is read again under the lock, so that this cannot undo a concurrent update or deletion.
+    // The topic is read under the lock, so that this cannot undo a concurrent update or deletion.
     let mutate = |changes: &mut Vec<Change>| {
-        let Some(stored) = catalog.topics.get(name).filter(|topic| lacks_mark(catalog, topic)) else {
-            return Ok(());
-        };
-
-        let mut topic = (*stored).clone();
-        topic.attributes.insert(ORDERED.to_owned(), true.to_string());
+        let Some(topic) = catalog.topics.get(name).and_then(|stored| edit(&stored)) else { return Ok(None) };
         catalog.topics.put(topic.clone(), now_ms())?;
-        changes.push(Change::PutTopic(topic));
-        info!(topic = name, "a client uses the topic in order, so it gets {ORDERED}=true");
-        Ok(())
+        changes.push(Change::PutTopic(topic.clone()));
+        Ok(Some(topic))
     };
 
     // Otherwise the whole topic would count against the shares of the client's user.
-    match blocking(|| Tenant::without(|| catalog.change(mutate))) {
-        Ok(()) => catalog.changed.notify_one(),
-        Err(error) => debug!(topic = name, "cannot store {ORDERED} yet: {error}"),
-    }
+    let result = blocking(|| Tenant::without(|| catalog.change(mutate)));
+    let topic = result
+        .inspect_err(|error| debug!(topic = name, "cannot store that it is ordered yet: {error}"))
+        .ok()??;
+    catalog.changed.notify_one();
+    Some(topic)
 }

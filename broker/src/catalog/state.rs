@@ -14,6 +14,7 @@ use crate::catalog::metadata::Change as MetadataChange;
 use crate::catalog::metadata::log::MetadataLog;
 use crate::catalog::tables::callers::Callers;
 use crate::catalog::tables::clients::Clients;
+use crate::catalog::tables::due_lists::DueLists;
 use crate::catalog::tables::groups::Groups;
 use crate::catalog::tables::holds::Holds;
 use crate::catalog::tables::locks::QueueLocks;
@@ -60,6 +61,8 @@ pub struct Catalog {
     pub holds: Holds,
     /// Whether this master has yet to learn the start times of the other broker groups.
     pub uninformed: Uninformed,
+    /// The topics that may need their first queue list.
+    pub due_lists: DueLists,
     /// Replicates table changes to slaves through the commit log.
     pub metadata: MetadataLog,
     /// Notified when the broker must register with the name servers again.
@@ -110,6 +113,7 @@ impl Catalog {
             subscribers: Subscribers::default(),
             holds: Holds::default(),
             uninformed: Uninformed::default(),
+            due_lists: DueLists::default(),
             metadata: MetadataLog::new(store),
             changed: Notify::new(),
             replica,

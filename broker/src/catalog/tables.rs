@@ -2,11 +2,12 @@
 //!
 //! - Persisted: [`topics`], [`groups`], [`offsets`], [`subscriptions`], [`request_modes`], [`users`]; [`usage`] counts what
 //!   each tenant holds of them
-//! - In memory only: [`clients`], [`callers`], [`holds`], [`inquiries`], [`locks`], [`open_starts`], [`readers`],
+//! - In memory only: [`clients`], [`callers`], [`due_lists`], [`holds`], [`inquiries`], [`locks`], [`open_starts`], [`readers`],
 //!   [`requesters`], [`stalls`], [`subscribers`], and pending offset [`resets`]
 
 pub mod callers;
 pub mod clients;
+pub mod due_lists;
 pub mod groups;
 pub mod holds;
 pub mod inquiries;

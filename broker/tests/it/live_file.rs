@@ -168,7 +168,7 @@ async fn every_live_setting_can_be_changed_while_the_broker_runs() {
     let dir = tempfile::tempdir().unwrap();
     let broker = ready(dir.path(), "configRevision=1").await;
     let all = "autoCreateSubscriptionGroup=false autoCreateTopicEnable=false expectedSlaves=1 brokerIP1=10.9.8.7 brokerPermission=4 \
-        expectsOtherGroups=true brokerRole=SYNC_MASTER diskMaxUsedSpaceRatio=50 diskSpaceCleanForciblyRatio=60 diskSpaceWarningLevelRatio=70 \
+        otherBrokerGroups=g;h brokerRole=SYNC_MASTER diskMaxUsedSpaceRatio=50 diskSpaceCleanForciblyRatio=60 diskSpaceWarningLevelRatio=70 \
         fileReservedTime=9 flushDiskType=SYNC_FLUSH flushIntervalCommitLog=9 haCatchUpBytesPerSecond=65536 \
         haMaxTimeSlaveNotCatchup=900 inSyncReplicas=2 listeners=external=mq:1,internal=10.9.8.7:10911 logLevel=warn \
         namesrvAddr=127.0.0.1:1 slaveReadEnable=true slaveTimeout=9 syncFlushTimeout=9 \

@@ -153,6 +153,10 @@ fn healthy(cluster: &Cluster) {
     assert_eq!(created, format!("topic orders created with 4 queues on {A}, {B}\n"));
     cluster.run_ok("produce orders --count 16");
     assert_eq!(cluster.message_counts("orders"), (16, 16));
+    // Otherwise the list could be made between the two changes of the queue count below.
+    until("the provisional queue list", || {
+        cluster.run_ok("topic describe orders").stdout.contains("provisional")
+    });
     // Repeating the command changes only what it specifies.
     let exists = format!("topic orders exists with 4 queues on {A}, {B}; nothing is changed\n");
     assert_eq!(cluster.run_ok("topic create orders").stdout, exists);

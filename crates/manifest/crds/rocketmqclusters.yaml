@@ -353,9 +353,6 @@ spec:
                       expectedStoreId:
                         maxLength: 1024
                         x-kubernetes-int-or-string: true
-                      expectsOtherGroups:
-                        maxLength: 1024
-                        x-kubernetes-int-or-string: true
                       flushDiskType:
                         maxLength: 1024
                         x-kubernetes-int-or-string: true
@@ -390,6 +387,9 @@ spec:
                         maxLength: 1024
                         x-kubernetes-int-or-string: true
                       namesrvAddr:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      otherBrokerGroups:
                         maxLength: 1024
                         x-kubernetes-int-or-string: true
                       pastRedirects:
@@ -945,7 +945,7 @@ spec:
                     flushDiskType set brokers.flush.mode, of brokerRole brokers.replication.mode, of
                     brokerClusterName clusterName, of brokerName brokers.groupNameTemplate, of
                     listenPort and brokerIP1 listeners
-                  rule: "!has(self.config.adminPort) && !has(self.config.adminTokenFile) && !has(self.config.allAckInSyncStateSet) && !has(self.config.archiveDisplace) && !has(self.config.archiveGroups) && !has(self.config.archiveHandover) && !has(self.config.archiveNextGroup) && !has(self.config.archiveOwner) && !has(self.config.archiveRejoin) && !has(self.config.bindAddress) && !has(self.config.brokerClusterName) && !has(self.config.brokerIP1) && !has(self.config.brokerIP2) && !has(self.config.brokerId) && !has(self.config.brokerName) && !has(self.config.brokerPermission) && !has(self.config.brokerRole) && !has(self.config.configRevision) && !has(self.config.controllerAddr) && !has(self.config.enableControllerMode) && !has(self.config.expectedSlaves) && !has(self.config.expectedStoreId) && !has(self.config.expectsOtherGroups) && !has(self.config.flushDiskType) && !has(self.config.haAddress) && !has(self.config.haListenPort) && !has(self.config.haMasterAddress) && !has(self.config.healthPort) && !has(self.config.inSyncReplicas) && !has(self.config.listenPort) && !has(self.config.listeners) && !has(self.config.memberAddress) && !has(self.config.minInSyncReplicas) && !has(self.config.namesrvAddr) && !has(self.config.pastRedirects) && !has(self.config.podIP) && !has(self.config.podName) && !has(self.config.relayedSince) && !has(self.config.secureListenPort) && !has(self.config.storePathCommitLog) && !has(self.config.storePathRootDir)"
+                  rule: "!has(self.config.adminPort) && !has(self.config.adminTokenFile) && !has(self.config.allAckInSyncStateSet) && !has(self.config.archiveDisplace) && !has(self.config.archiveGroups) && !has(self.config.archiveHandover) && !has(self.config.archiveNextGroup) && !has(self.config.archiveOwner) && !has(self.config.archiveRejoin) && !has(self.config.bindAddress) && !has(self.config.brokerClusterName) && !has(self.config.brokerIP1) && !has(self.config.brokerIP2) && !has(self.config.brokerId) && !has(self.config.brokerName) && !has(self.config.brokerPermission) && !has(self.config.brokerRole) && !has(self.config.configRevision) && !has(self.config.controllerAddr) && !has(self.config.enableControllerMode) && !has(self.config.expectedSlaves) && !has(self.config.expectedStoreId) && !has(self.config.flushDiskType) && !has(self.config.haAddress) && !has(self.config.haListenPort) && !has(self.config.haMasterAddress) && !has(self.config.healthPort) && !has(self.config.inSyncReplicas) && !has(self.config.listenPort) && !has(self.config.listeners) && !has(self.config.memberAddress) && !has(self.config.minInSyncReplicas) && !has(self.config.namesrvAddr) && !has(self.config.otherBrokerGroups) && !has(self.config.pastRedirects) && !has(self.config.podIP) && !has(self.config.podName) && !has(self.config.relayedSince) && !has(self.config.secureListenPort) && !has(self.config.storePathCommitLog) && !has(self.config.storePathRootDir)"
                 - fieldPath: .config.mappedFileSizeCommitLog
                   message: "cannot change: the files of stored messages have that size"
                   rule: >-
@@ -4598,9 +4598,6 @@ spec:
                       expectedStoreId:
                         maxLength: 1024
                         x-kubernetes-int-or-string: true
-                      expectsOtherGroups:
-                        maxLength: 1024
-                        x-kubernetes-int-or-string: true
                       flushDiskType:
                         maxLength: 1024
                         x-kubernetes-int-or-string: true
@@ -4635,6 +4632,9 @@ spec:
                         maxLength: 1024
                         x-kubernetes-int-or-string: true
                       namesrvAddr:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      otherBrokerGroups:
                         maxLength: 1024
                         x-kubernetes-int-or-string: true
                       pastRedirects:
@@ -5122,7 +5122,7 @@ spec:
                     flushDiskType set brokers.flush.mode, of brokerRole brokers.replication.mode, of
                     brokerClusterName clusterName, of brokerName brokers.groupNameTemplate, of
                     listenPort and brokerIP1 listeners
-                  rule: "!has(self.config.adminPort) && !has(self.config.adminTokenFile) && !has(self.config.allAckInSyncStateSet) && !has(self.config.archiveDisplace) && !has(self.config.archiveGroups) && !has(self.config.archiveHandover) && !has(self.config.archiveNextGroup) && !has(self.config.archiveOwner) && !has(self.config.archiveRejoin) && !has(self.config.bindAddress) && !has(self.config.brokerClusterName) && !has(self.config.brokerIP1) && !has(self.config.brokerIP2) && !has(self.config.brokerId) && !has(self.config.brokerName) && !has(self.config.brokerPermission) && !has(self.config.brokerRole) && !has(self.config.configRevision) && !has(self.config.controllerAddr) && !has(self.config.enableControllerMode) && !has(self.config.expectedSlaves) && !has(self.config.expectedStoreId) && !has(self.config.expectsOtherGroups) && !has(self.config.flushDiskType) && !has(self.config.haAddress) && !has(self.config.haListenPort) && !has(self.config.haMasterAddress) && !has(self.config.healthPort) && !has(self.config.inSyncReplicas) && !has(self.config.listenPort) && !has(self.config.listeners) && !has(self.config.memberAddress) && !has(self.config.minInSyncReplicas) && !has(self.config.namesrvAddr) && !has(self.config.pastRedirects) && !has(self.config.podIP) && !has(self.config.podName) && !has(self.config.relayedSince) && !has(self.config.secureListenPort) && !has(self.config.storePathCommitLog) && !has(self.config.storePathRootDir)"
+                  rule: "!has(self.config.adminPort) && !has(self.config.adminTokenFile) && !has(self.config.allAckInSyncStateSet) && !has(self.config.archiveDisplace) && !has(self.config.archiveGroups) && !has(self.config.archiveHandover) && !has(self.config.archiveNextGroup) && !has(self.config.archiveOwner) && !has(self.config.archiveRejoin) && !has(self.config.bindAddress) && !has(self.config.brokerClusterName) && !has(self.config.brokerIP1) && !has(self.config.brokerIP2) && !has(self.config.brokerId) && !has(self.config.brokerName) && !has(self.config.brokerPermission) && !has(self.config.brokerRole) && !has(self.config.configRevision) && !has(self.config.controllerAddr) && !has(self.config.enableControllerMode) && !has(self.config.expectedSlaves) && !has(self.config.expectedStoreId) && !has(self.config.flushDiskType) && !has(self.config.haAddress) && !has(self.config.haListenPort) && !has(self.config.haMasterAddress) && !has(self.config.healthPort) && !has(self.config.inSyncReplicas) && !has(self.config.listenPort) && !has(self.config.listeners) && !has(self.config.memberAddress) && !has(self.config.minInSyncReplicas) && !has(self.config.namesrvAddr) && !has(self.config.otherBrokerGroups) && !has(self.config.pastRedirects) && !has(self.config.podIP) && !has(self.config.podName) && !has(self.config.relayedSince) && !has(self.config.secureListenPort) && !has(self.config.storePathCommitLog) && !has(self.config.storePathRootDir)"
                 - fieldPath: .config.mappedFileSizeCommitLog
                   message: "cannot change: the files of stored messages have that size"
                   rule: >-

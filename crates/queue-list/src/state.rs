@@ -14,7 +14,7 @@ use std::fmt;
 use std::ops::Range;
 use std::str::FromStr;
 
-use crate::declared::{format_placement, parse_placement};
+use crate::declared::{self, format_placement, parse_placement};
 use crate::list::{QueueList, parse_entry};
 use crate::{Attributes, ParseError};
 
@@ -185,6 +185,16 @@ impl Layout {
     pub fn first(declared: BTreeMap<String, u32>) -> Option<Layout> {
         let list = QueueList::of_groups(declared.iter().map(|(group, queues)| (group.as_str(), *queues)))?;
         Some(Layout { revision: Layout::FIRST, list, declared, placement: None, spread: None })
+    }
+
+    /// Returns it with the placement and the spread that a topic's attributes declare.
+    #[must_use]
+    pub fn with_settings(self, attributes: &Attributes) -> Layout {
+        Layout {
+            placement: declared::placement(attributes),
+            spread: declared::spread(attributes).map(str::to_owned),
+            ..self
+        }
     }
 
     pub fn is_provisional(&self) -> bool {

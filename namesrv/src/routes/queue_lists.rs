@@ -25,6 +25,8 @@ pub(super) struct RegisteredList {
     pub(super) list: QueueList,
     /// The name of this broker group in the list.
     pub(super) group: String,
+    /// For a provisional list, the broker groups of its cluster. One that was down does not have the list yet.
+    known_groups: Vec<String>,
 }
 
 /// The lists of a registration, by topic.
@@ -40,10 +42,11 @@ impl Routes {
         let latest = registered.clone().map(|(_, list)| list).max()?;
 
         // Another cluster shares the routes during a migration. A list that nobody has asked for must not exclude it.
-        let lacks_it = |hosted: &HostedTopic| {
-            accepts_messages(&hosted.queues) && hosted.list.as_ref().is_none_or(|own| own.list != latest.list)
+        let is_foreign = |(name, hosted): (&String, &HostedTopic)| {
+            let has_it = hosted.list.as_ref().is_some_and(|own| own.list == latest.list);
+            accepts_messages(&hosted.queues) && !has_it && !latest.known_groups.contains(name)
         };
-        if latest.revision == Layout::PROVISIONAL && hosts.map(|(_, hosted)| hosted).any(lacks_it) {
+        if latest.revision == Layout::PROVISIONAL && hosts.into_iter().any(is_foreign) {
             return None;
         }
 
@@ -91,7 +94,12 @@ fn accepts_messages(queues: &QueueData) -> bool {
 pub(super) fn read_lists<'a>(topics: impl Iterator<Item = &'a TopicConfig>) -> RegisteredLists<'a> {
     let read = |topic: &'a TopicConfig| {
         let LayoutState { group, current, .. } = LayoutState::read(&topic.attributes).ok()??;
-        Some((&*topic.topic_name, RegisteredList { revision: current.revision, list: current.list, group }))
+        let known_groups =
+            if current.is_provisional() { current.declared.into_keys().collect() } else { Vec::new() };
+        Some((
+            &*topic.topic_name,
+            RegisteredList { revision: current.revision, list: current.list, group, known_groups },
+        ))
     };
     topics.filter_map(read).collect()
 }

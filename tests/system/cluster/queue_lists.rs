@@ -46,7 +46,11 @@ spec: {{ clusterRef: {{ name: mq }}, readQueues: 4, writeQueues: 4, {fields} }}
 }
 
 fn route(cluster: &Cluster) -> TopicRouteData {
-    let mut names = Connection::connect(&cluster.name_server(0)).unwrap();
+    route_at(cluster, 0)
+}
+
+fn route_at(cluster: &Cluster, name_server: u32) -> TopicRouteData {
+    let mut names = Connection::connect(&cluster.name_server(name_server)).unwrap();
     let response =
         names.call(RequestCode::GET_ROUTEINFO_BY_TOPIC, &Fields(&[("topic", TOPIC)]), b"").unwrap();
     TopicRouteData::decode(&response.body).unwrap_or_default()
@@ -78,20 +82,42 @@ fn succeed(master: &mut Connection, code: RequestCode, fields: &[(&str, &str)], 
     response
 }
 
-/// Does what an orderly consumer does, on the second broker group only.
-fn lock_and_unlock(cluster: &Cluster) {
-    let queue = serde_json::json!({ "topic": TOPIC, "brokerName": "mq-broker-1", "queueId": 0 });
+/// Does what an orderly consumer does, on one broker group only.
+fn lock_and_unlock(cluster: &Cluster, group: u32) {
+    let queue =
+        serde_json::json!({ "topic": TOPIC, "brokerName": format!("mq-broker-{group}"), "queueId": 0 });
     let lock = serde_json::json!({ "consumerGroup": "billing", "clientId": "app", "mqSet": [queue] });
     for code in [RequestCode::LOCK_BATCH_MQ, RequestCode::UNLOCK_BATCH_MQ] {
-        succeed(&mut master(cluster, 1), code, &[], lock.to_string().as_bytes());
+        succeed(&mut master(cluster, group), code, &[], lock.to_string().as_bytes());
     }
 }
 
-/// Returns two broker groups with an ordinary topic, which has one message and no consumer group.
-fn before_first_consumer() -> ClusterCli {
+/// Returns two broker groups with an unused topic. `gantry up` is suspended, so it stores no list and restarts no broker.
+fn without_planner() -> ClusterCli {
     let cli = ClusterCli(Cluster::from_manifest(&cluster(2)));
     cli.wait_until_healthy();
     cli.run_ok("topic create orders --queues 4");
+    for group in [0, 1] {
+        until("the master to know of the other", || {
+            let settings = succeed(&mut master(&cli.0, group), RequestCode::GET_BROKER_CONFIG, &[], b"").body;
+            String::from_utf8_lossy(&settings).contains("otherBrokerGroups=mq-")
+        });
+    }
+
+    cli.0.gantry().signal(Signal::STOP);
+    cli
+}
+
+fn lose_second_group(cluster: &Cluster) {
+    cluster.kill(&cluster.broker_member(1));
+    for index in [0, 1] {
+        until("the broker group to leave the routes", || route_at(cluster, index).broker_datas.len() == 1);
+    }
+}
+
+/// Returns [`without_planner`] after the topic's first message.
+fn before_first_consumer() -> ClusterCli {
+    let cli = without_planner();
     assert_eq!(send_to(&cli.0, 0, 3), ResponseCode::SUCCESS);
 
     until_listed(&cli.0, "g0:4;g1:4");
@@ -99,17 +125,41 @@ fn before_first_consumer() -> ClusterCli {
 }
 
 #[test]
+fn keys_that_are_first_ordered_during_an_outage_stay_when_it_ends() {
+    for has_concurrent_consumer in [false, true] {
+        let cli = without_planner();
+        if has_concurrent_consumer {
+            commit(&mut master(&cli.0, 0), "audit", TOPIC, 3, 0).unwrap();
+        }
+        lose_second_group(&cli.0);
+
+        assert_eq!(send_to(&cli.0, 0, 3), ResponseCode::SUCCESS);
+        if has_concurrent_consumer {
+            lock_and_unlock(&cli.0, 0);
+        }
+        until_listed(&cli.0, "g0:4");
+        assert_eq!(route(&cli.0).queue_layout_revision, Some(has_concurrent_consumer.into()));
+
+        cli.0.gantry().signal(Signal::CONT);
+        until("the returned broker group to get the list", || {
+            assert_eq!(list(&cli.0), "g0:4");
+            let mut returned = Connection::connect(&cli.0.broker(1)).ok()?;
+            let config =
+                returned.call(RequestCode::GET_TOPIC_CONFIG, &Fields(&[("topic", TOPIC)]), b"").ok()?;
+            String::from_utf8_lossy(&config.body).contains("queue.layout").then_some(())
+        });
+    }
+}
+
+#[test]
 fn keys_stay_in_an_outage_before_the_first_consumer_and_after_an_orderly_one() {
     let cli = before_first_consumer();
-    // Otherwise `gantry up` would restart the broker at once.
-    cli.0.gantry().signal(Signal::STOP);
-    cli.0.kill(&cli.0.broker_member(1));
-    until("the broker group to leave the route", || route(&cli.0).broker_datas.len() == 1);
+    lose_second_group(&cli.0);
     assert_eq!(list(&cli.0), "g0:4;g1:4");
 
     cli.0.gantry().signal(Signal::CONT);
     until("the broker group to return", || route(&cli.0).broker_datas.len() == 2);
-    lock_and_unlock(&cli.0);
+    lock_and_unlock(&cli.0, 1);
     commit(&mut master(&cli.0, 0), "billing", TOPIC, 3, 0).unwrap();
 
     until("the list to become final", || route(&cli.0).queue_layout_revision == Some(1));
@@ -119,6 +169,7 @@ fn keys_stay_in_an_outage_before_the_first_consumer_and_after_an_orderly_one() {
 #[test]
 fn a_new_queue_count_waits_for_the_first_consumer_and_a_concurrent_one_ends_the_list() {
     let cli = before_first_consumer();
+    cli.0.gantry().signal(Signal::CONT);
     let described = cli.run_ok("topic describe orders");
     assert!(described.contains("(provisional until the first consumer group)"), "{described}");
     assert!(!described.contains("queue.ordered"), "{described}");
@@ -176,7 +227,7 @@ fn an_ordinary_topic_keeps_its_keys_in_a_scale_out_after_its_orderly_consumer_ha
     let mut cli = ClusterCli(Cluster::from_manifest(&cluster(2)));
     cli.wait_until_healthy();
     cli.run_ok("topic create orders --queues 4");
-    lock_and_unlock(&cli.0);
+    lock_and_unlock(&cli.0, 1);
     cli.run_ok("topic create orders --queues 4");
 
     // The topic's resource does not mention the order.

@@ -90,7 +90,7 @@ config_struct! {
             key::listeners.parsed(LISTENERS, |text| ListenerAddresses::parse(text).ok(), ToString::to_string),
         pub expected_store_id: Option<String> = key::expectedStoreId,
         pub expected_slaves: Option<usize> = key::expectedSlaves.parsed("a number", read_count, print_count),
-        pub expects_other_groups: bool = key::expectsOtherGroups,
+        pub other_groups: Vec<String> = key::otherBrokerGroups.list("names separated by ;", read_names),
         pub past_redirects: Vec<RangeInclusive<u64>> = key::pastRedirects.parsed(PERIODS, read_periods, |periods| {
             Vec::from_iter(periods.iter().map(|period| format!("{}-{}", period.start(), period.end()))).join(",")
         }),
@@ -158,6 +158,11 @@ impl LiveSettings {
 fn read_addresses(text: &str) -> Option<Vec<String>> {
     let addresses = text.split([';', ',']).map(str::trim).filter(|address| !address.is_empty());
     addresses.map(|address| is_address(address).then(|| address.to_owned())).collect()
+}
+
+#[expect(clippy::unnecessary_wraps, reason = "the signature of a parser")]
+fn read_names(text: &str) -> Option<Vec<String>> {
+    Some(text.split_terminator(';').map(|name| name.trim().to_owned()).collect())
 }
 
 fn read_count(text: &str) -> Option<Option<usize>> {

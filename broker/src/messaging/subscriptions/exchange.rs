@@ -99,7 +99,7 @@ pub async fn run(catalog: &Catalog, peers: &Peers) {
         }
 
         is_waiting = responded != Responded::All && began.elapsed() < MAX_WAIT;
-        let is_cut_off = responded == Responded::Nobody && catalog.live.load().expects_other_groups;
+        let is_cut_off = responded == Responded::Nobody && !catalog.live.load().other_groups.is_empty();
         if is_waiting || is_cut_off {
             catalog.uninformed.set(Some(informed_ms));
             Fact::CutOffSince.set(catalog, Some(&informed_ms.to_string()));
@@ -146,7 +146,7 @@ async fn round(catalog: &Catalog, peers: &Peers, sources: &mut Sources, reach: R
     let results = join_all(copies).await;
     match results.iter().flatten().count() {
         // The name servers forget a broker group that is down.
-        0 if catalog.live.load().expects_other_groups => Responded::Nobody,
+        0 if !catalog.live.load().other_groups.is_empty() => Responded::Nobody,
         count if count == results.len() => Responded::All,
         0 => Responded::Nobody,
         _ => Responded::Part,
@@ -307,8 +307,8 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         // Runs the first round of a master, which ends at once without name servers. Returns the start of a new group, and
         // when the round ended.
-        let start_of_next_master = async |expects_others: &str| {
-            let settings = [("expectsOtherGroups", expects_others)];
+        let start_of_next_master = async |others: &str| {
+            let settings = [("otherBrokerGroups", others)];
             let broker = broker::open(dir.path(), Arc::new(MemoryDisk::new(64 << 20)), &settings);
             assert_eq!(run(&broker, &Peers::new(broker.client_options())).now_or_never(), None);
             broker.persist_offsets().unwrap();
@@ -320,13 +320,13 @@ mod tests {
             (broker.uninformed.new_start_ms(), ended_ms)
         };
 
-        let (first_ms, ended_ms) = start_of_next_master("true").await;
+        let (first_ms, ended_ms) = start_of_next_master("b").await;
         assert!(first_ms <= ended_ms);
-        assert_eq!(start_of_next_master("true").await.0, first_ms, "its successor knows no more");
+        assert_eq!(start_of_next_master("b").await.0, first_ms, "its successor knows no more");
 
-        let (informed_ms, ended_ms) = start_of_next_master("false").await;
+        let (informed_ms, ended_ms) = start_of_next_master("").await;
         assert!(informed_ms > ended_ms);
-        assert!(start_of_next_master("true").await.0 >= informed_ms);
+        assert!(start_of_next_master("b").await.0 >= informed_ms);
     }
 
     #[test]

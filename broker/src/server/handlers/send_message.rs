@@ -23,7 +23,7 @@ use crate::base::caller::Caller;
 use crate::base::clock::now_ms;
 use crate::base::error::{ResponseError, append_error, lacking};
 use crate::base::tenant::Tenant;
-use crate::catalog::ordered_use::LastKeyedTopic;
+use crate::catalog::ordered_use::{self, LastKeyedTopic};
 use crate::catalog::paused_queues;
 use crate::catalog::tables::topics::MAX_QUEUES;
 use crate::log::writes::checks::{check_role, check_unflushed};
@@ -264,6 +264,9 @@ fn admit(
             continue;
         }
 
+        if queue.next() == 0 {
+            ordered_use::request_list(broker, &topic);
+        }
         if is_open && !is_lite && request.queue_id >= 0 {
             broker.writable_queues.admit(generation, &queue);
         }

@@ -69,11 +69,7 @@ fn first_layout(route: &Route, configs: &Configs) -> Option<Layout> {
     let queues =
         writable.iter().map(|(name, config)| ((*name).clone(), config.write_queue_nums.max(0) as u32));
     let attributes = &writable.first()?.1.attributes;
-    Some(Layout {
-        placement: declared::placement(attributes),
-        spread: declared::spread(attributes).map(str::to_owned),
-        ..Layout::first(BTreeMap::from_iter(queues))?
-    })
+    Some(Layout::first(BTreeMap::from_iter(queues))?.with_settings(attributes))
 }
 
 /// Returns false if the operator was faster, with another list.

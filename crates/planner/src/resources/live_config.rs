@@ -155,10 +155,12 @@ fn settings(desired: &Desired, topology: &Topology, group: u32, ordinal: u32) ->
             put("expectedSlaves", slaves_with_store(desired, group_topology).to_string());
         }
         // A broker group that has never started knows no consumer groups.
-        let has_others =
-            topology.groups.iter().any(|(index, other)| *index != group && !other.stores.is_empty());
-        if has_others && !is_before_1(&desired.effective.version) {
-            put("expectsOtherGroups", true.to_string());
+        let started =
+            topology.groups.iter().filter(|(index, other)| **index != group && !other.stores.is_empty());
+        let others =
+            Vec::from_iter(started.map(|(index, _)| manifest::group_name(desired.validated, *index)));
+        if !others.is_empty() && !is_before_1(&desired.effective.version) {
+            put("otherBrokerGroups", others.join(";"));
         }
         if let Some(periods) = past_redirects(desired, group, group_topology) {
             put(PAST_REDIRECTS, periods);

@@ -56,10 +56,16 @@ fn the_latest_valid_list_is_served_while_a_group_registers_it() {
 }
 
 #[test]
-fn a_provisional_list_takes_no_producers_from_a_writable_group_that_lacks_it() {
-    let own = || listed("a", "0/a:4");
+fn a_provisional_list_takes_no_producers_from_another_cluster() {
+    let own = || {
+        let mut registration = listed("a", "0/a:4");
+        let attributes = &mut registration.topics.topic_config_table.get_mut("T1").unwrap().attributes;
+        attributes.insert("queue.layout".to_owned(), "0/a:4/a:4;down:4//".to_owned());
+        registration
+    };
     let cases = [
         (listed("b", "0/a:4"), Some("0/a:4")),
+        (broker("down", 0, "down:1"), Some("0/a:4")),
         (broker("b", 0, "b:1"), None),
         (listed("b", "0/b:4"), None),
         (copy("b", "b", "0/Z:4", 4), Some("0/a:4")),

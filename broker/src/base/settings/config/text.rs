@@ -37,7 +37,7 @@ mod tests {
     fn every_setting_is_written_as_it_was_given() {
         // Every value differs from its default, so a setting that is not parsed or written shows up.
         let given = "accessMessageInMemoryMaxRatio=41 adminPort=7 adminTokenFile=/t brokerPermission=4 expectedStoreId=s expectedSlaves=2 \
-            expectsOtherGroups=true \
+            otherBrokerGroups=g;h \
             controllerAddr=c:1;d:2 enableControllerMode=true haAddress=h:2 memberAddress=h:3 \
             listeners=internal=h:1 podIP=::2 podName=n/p autoCreateSubscriptionGroup=false autoCreateTopicEnable=true \
             defaultMessageRequestMode=POP enableRetryTopicV2=true keepRetryTopicV1=true maxPopInflightMessages=9 maxPopPollingSize=8 \

@@ -772,13 +772,15 @@ fn a_fixed_master_with_a_replaced_store_expects_its_slave_from_version_1() {
 }
 
 #[test]
-fn brokers_of_version_1_are_told_whether_there_are_other_broker_groups() {
-    for (version, groups, expected) in [(CURRENT, 2, Some("true")), (CURRENT, 1, None), ("0.3.0", 2, None)] {
+fn brokers_of_version_1_are_told_the_other_broker_groups() {
+    for (version, groups, expected) in
+        [(CURRENT, 3, Some("mq-broker-1;mq-broker-2")), (CURRENT, 1, None), ("0.3.0", 2, None)]
+    {
         let manifest =
             TWO_BY_TWO.replace(CURRENT, version).replace("groups: 2", &format!("groups: {groups}"));
         let world = settled(&manifest);
 
-        let told = world.members["mq-broker-0-1"].settings.get("expectsOtherGroups");
+        let told = world.members["mq-broker-0-1"].settings.get("otherBrokerGroups");
         assert_eq!(told.map(String::as_str), expected, "{groups} groups of {version}");
     }
 }

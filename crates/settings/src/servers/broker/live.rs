@@ -76,9 +76,10 @@ table! {
     /// How many slaves have a copy of a fixed master's log. After a power cut or with an empty store, the master waits
     /// for that many, and copies what it lacks. Default: after a power cut 1 if it has had a slave, and otherwise 0.
     expectedSlaves: Text = "", Forbidden;
-    /// Whether the cluster has other broker groups. While none of them responds, a consumer group that seems new may have
-    /// started there, so it gets the messages since the last response.
-    expectsOtherGroups: Flag = false, Forbidden;
+    /// The names of the cluster's other broker groups, separated by `;`. While none of them responds, a consumer group that
+    /// seems new may have started there, so it gets the messages since the last response. With them, a master stores first
+    /// queue lists itself.
+    otherBrokerGroups: Text = "", Forbidden;
     /// The periods in which the address of another replica led to a master of this broker group, as `SINCE-UNTIL` in
     /// Unix seconds, separated by commas. The broker ends the connections that it accepted then, unless they are in use.
     pastRedirects: Text = "", Forbidden;
