@@ -530,7 +530,7 @@ fn groups_and_clusters_are_listed() {
 }
 
 #[test]
-fn a_zone_sees_its_own_groups_and_those_without_a_master() {
+fn a_zone_sees_its_own_groups_and_those_without_a_zone_or_a_master() {
     let zoned = |zone: &str, registration: Registration| Registration {
         zone_name: Some(zone.to_owned()),
         filter_servers: Some(vec!["f:1".to_owned()]),
@@ -548,9 +548,9 @@ fn a_zone_sees_its_own_groups_and_those_without_a_master() {
     );
     let mut route = routes.route("T1", &PLAIN).unwrap();
     keep_zone(&mut route, "EAST");
-    assert_eq!(addresses(&route), [("a", 0, "a0:1"), ("c", 1, "c1:1")]);
+    assert_eq!(addresses(&route), [("a", 0, "a0:1"), ("c", 1, "c1:1"), ("d", 0, "d0:1")]);
     let queues: Vec<_> = route.queue_datas.iter().map(|queue| queue.broker_name.as_str()).collect();
-    assert_eq!(queues, ["a", "c"]);
+    assert_eq!(queues, ["a", "c", "d"]);
     assert_eq!(route.filter_server_table.keys().collect::<Vec<_>>(), ["a0:1", "c1:1"]);
 }
 

@@ -960,7 +960,8 @@ async fn a_queue_list_is_served_to_every_zone_unless_an_order_configuration_is_i
         let state = [("queue.layout", "7/a:2+b:2;a:4///"), ("queue.layout.group", "a")];
         body.topic_config_serialize_wrapper.topic_config_table.get_mut("T1").unwrap().attributes =
             state.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
-        call(&client, RequestCode::REGISTER_BROKER, &broker("a", 0, "a0:1"), &body.encode()).await;
+        let zoned = RegisterBroker { zone_name: Some("east".into()), ..broker("a", 0, "a0:1") };
+        call(&client, RequestCode::REGISTER_BROKER, &zoned, &body.encode()).await;
         let entry = [("namespace", "ORDER_TOPIC_CONFIG"), ("key", "T1"), ("value", "a:9")];
         send(&client, RequestCode::PUT_KV_CONFIG, &entry).await;
 
