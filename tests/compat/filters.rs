@@ -1,5 +1,6 @@
-//! Differential test of SQL92 filters against Java's implementation, on random cases and on the saved ones. Each
-//! difference is minimized and printed as a line for `broker/src/base/filter/judged.tsv`.
+//! Differential test of SQL92 filters against Java's implementation, on random cases and on the saved ones. Gantry
+//! rejects what Java misreads, and decides where Java's evaluation fails. But where Java finds an accepted expression true
+//! or false, Gantry must agree. Each difference is minimized and printed as a line for `judged.tsv`.
 
 mod generator;
 
@@ -22,11 +23,15 @@ struct Case {
 }
 
 #[test]
-fn filter_results_match_java() {
+fn filters_agree_with_java_wherever_it_decides() {
     let mut oracle = JavaOracle::start();
     for line in SAVED_CASES.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
         let (expected, case) = line.split_once('\t').expect("a result before each case");
-        assert_eq!(oracle.evaluate(case), expected, "Java's result has changed: {case}");
+        assert_eq!(
+            Some(&*oracle.evaluate(case)),
+            expected.split('>').next(),
+            "Java's result has changed: {case}"
+        );
     }
     let pairs = size(5_000, 200_000);
     let seed = seed();
@@ -34,13 +39,15 @@ fn filter_results_match_java() {
     let mut differences = Vec::new();
     for index in 0..pairs {
         let case = generator::case(&mut Random::nth(seed, index));
-        let java = oracle.evaluate(&case.line());
-        counts[["refused", "no", "yes"]
-            .iter()
-            .position(|word| *word == java)
-            .expect("one of three results")] += 1;
-        if java != case.result() {
-            let case = minimize(case, |case| oracle.evaluate(&case.line()) != case.result());
+        let negated = Case { expression: format!("NOT ({}\n)", case.expression), ..case.clone() };
+        let result = ["refused", "no", "yes"].iter().position(|word| *word == case.result());
+        counts[result.expect("one of three results")] += 1;
+
+        let mut is_skipped = |case: &Case| case.result() == "no" && oracle.evaluate(&case.line()) == "yes";
+        if let Some(case) =
+            [case, negated].into_iter().find(|case| !case.is_misread_by_java() && is_skipped(case))
+        {
+            let case = minimize(case, |case| !case.is_misread_by_java() && is_skipped(case));
             let java = oracle.evaluate(&case.line());
             differences.push(format!("{java}\t{}\t# ours: {}, number {index}", case.line(), case.result()));
         }
@@ -58,6 +65,24 @@ impl Case {
     fn line(&self) -> String {
         let fields = [std::slice::from_ref(&self.expression), &self.properties].concat();
         fields.iter().map(|field| field.replace('\n', "␊").replace('\t', "␉")).collect::<Vec<_>>().join("\t")
+    }
+
+    /// Java rounds long numbers, takes -0.0 for less than 0.0, reads `007` as 0, finds an empty string nowhere, and
+    /// applies `NOT` to the first operand of a comparison.
+    fn is_misread_by_java(&self) -> bool {
+        let line = self.line();
+        let has_long_number = line.split(|c: char| !c.is_ascii_digit()).any(|digits| digits.len() > 15);
+        if has_long_number || ["-0", "- 0", "E-324", "007", " ''"].iter().any(|part| line.contains(part)) {
+            return true;
+        }
+
+        let text = self.expression.to_uppercase().replace("/* ' */", " ").replace("-- A = 1\n", " ");
+        let is_operator = |rest: &str| {
+            ["(", "NULL", "IN", "BETWEEN", "CONTAINS", "STARTSWITH", "ENDSWITH"]
+                .iter()
+                .any(|word| rest.starts_with(word))
+        };
+        text.split("NOT").skip(1).any(|rest| !is_operator(rest.trim_start()))
     }
 
     fn result(&self) -> &'static str {

@@ -1,6 +1,6 @@
 //! SQL92 message filters, without I/O. [`parse`] parses an expression, [`compile`] validates it and [`evaluate`]
-//! matches it against messages. `numbers` parses numbers as Java does. `judged.tsv` holds Java's results for the test
-//! cases.
+//! matches it against messages. `numbers` reads and compares numbers. `judged.tsv` holds Java's results for the test
+//! cases, and where ours differ on purpose.
 
 pub mod compile;
 pub mod evaluate;

@@ -1,7 +1,8 @@
-//! Compiles an SQL92 filter expression into a [`Program`]: runs RocketMQ's static checks and assigns an index to each
+//! Compiles an SQL92 filter expression into a [`Program`]: rejects what has no meaning, and assigns an index to each
 //! referenced property.
 
-use super::evaluate::{Condition, Operand, Value, compare};
+use super::evaluate::{Condition, Operand};
+use super::numbers::Number;
 use super::parse::{Expr, FilterError, Kind, parse};
 use crate::base::filter::evaluate::{MAX_NAMES, Program};
 
@@ -9,7 +10,7 @@ impl Program {
     /// Parses and validates an expression.
     ///
     /// # Errors
-    /// Java rejects the expression, or it exceeds a limit on length, depth or number of names.
+    /// The expression is invalid, or it exceeds a limit on length, depth or number of names.
     pub fn compile(text: &str) -> Result<Program, FilterError> {
         let mut compiler = Compiler { text, names: Vec::new() };
         let condition = compiler.condition(&parse(text)?)?;
@@ -25,13 +26,16 @@ struct Compiler<'t> {
 impl Compiler<'_> {
     fn condition(&mut self, expr: &Expr<'_>) -> Result<Condition, FilterError> {
         Ok(match &expr.kind {
-            Kind::Name(name) => Condition::Present(self.property(expr, name)?),
+            Kind::Name(_) => {
+                return Err(self.error(expr, "a comparison, such as = TRUE or IS NOT NULL after the name"));
+            }
             Kind::Bool(truth) => Condition::Constant(*truth),
             Kind::Not(inner) => self.condition(inner)?.negated(),
             Kind::All(members) => Condition::All(self.conditions(members)?),
             Kind::Any(members) => Condition::Any(self.conditions(members)?),
             Kind::Equal { sides, not } => {
-                let equal = Condition::Equal(Box::new(self.equal_sides(sides)?));
+                let [left, right] = &**sides;
+                let equal = Condition::Equal(Box::new([self.operand(left)?, self.operand(right)?]));
                 if *not { equal.negated() } else { equal }
             }
             Kind::IsNull { value, not } => {
@@ -45,9 +49,7 @@ impl Compiler<'_> {
             Kind::Between { parts, not } => {
                 let [value, low, high] = &**parts;
                 let parts = Box::new([self.number(value)?, self.number(low)?, self.number(high)?]);
-                if !not {
-                    self.check_range(low, high)?;
-                }
+                self.check_range(low, high)?;
                 Condition::Between { parts, not: *not }
             }
             Kind::In { value, list, not } => {
@@ -73,47 +75,30 @@ impl Compiler<'_> {
     }
 
     fn operand(&mut self, expr: &Expr<'_>) -> Result<Operand, FilterError> {
-        Ok(match &expr.kind {
-            Kind::Name(name) => Operand::Property(self.property(expr, name)?),
-            Kind::Text(text) => Operand::Text((&**text).into()),
-            Kind::Integer(_) | Kind::Decimal(_) => Operand::Number(constant(expr).unwrap_or(Value::Unknown)),
-            Kind::Negate(inner) => match (constant(expr), self.operand(inner)?) {
-                (Some(number), _) => Operand::Number(number),
-                // Only constants can be negated. Anything else is unknown, but its evaluation can still fail.
-                (None, Operand::Condition(inner) | Operand::Discarded(inner)) => Operand::Discarded(inner),
-                (None, _) => Operand::Number(Value::Unknown),
-            },
-            _ => Operand::Condition(Box::new(self.condition(expr)?)),
-        })
+        match &expr.kind {
+            Kind::Text(text) => Ok(Operand::Text((&**text).into())),
+            Kind::Bool(truth) => Ok(Operand::Bool(*truth)),
+            _ => self.number(expr).map_err(|error| match expr.kind {
+                Kind::Name(_) | Kind::Negate(_) => error,
+                _ => self.error(expr, "a property or a value"),
+            }),
+        }
     }
 
     /// Compiles an operand of `<`, `<=`, `>`, `>=` or `BETWEEN`.
     fn number(&mut self, expr: &Expr<'_>) -> Result<Operand, FilterError> {
         match expr.kind {
-            Kind::Name(_) | Kind::Integer(_) | Kind::Decimal(_) | Kind::Negate(_) => self.operand(expr),
-            _ => Err(self.error(expr, "a number or a property")),
+            Kind::Name(name) => self.property(expr, name).map(Operand::Property),
+            _ => {
+                constant(expr).map(Operand::Number).ok_or_else(|| self.error(expr, "a number or a property"))
+            }
         }
     }
 
-    fn equal_sides(&mut self, sides: &[Expr<'_>; 2]) -> Result<[Operand; 2], FilterError> {
-        let [left, right] = sides;
-        if let Some(null) = sides.iter().find(|side| side.kind == Kind::Bool(None)) {
-            return Err(self.error(null, "a value (NULL is compared with IS NULL)"));
-        }
-
-        let truth_first = matches!(left.kind, Kind::Bool(_));
-        if truth_first && matches!(right.kind, Kind::Text(_) | Kind::Integer(_) | Kind::Decimal(_)) {
-            return Err(self.error(right, "TRUE, FALSE or a property"));
-        }
-
-        Ok([self.operand(left)?, self.operand(right)?])
-    }
-
-    /// Rejects an empty range between two unsigned constants.
+    /// Rejects an empty range between two constants.
     fn check_range(&self, low: &Expr<'_>, high: &Expr<'_>) -> Result<(), FilterError> {
-        let plain = |expr: &Expr<'_>| if let Kind::Negate(_) = expr.kind { None } else { constant(expr) };
-        match (plain(low), plain(high)) {
-            (Some(from), Some(to)) if compare(to, from).is_ok_and(|order| order.is_lt()) => {
+        match (constant(low), constant(high)) {
+            (Some(from), Some(to)) if to.compare(from).is_lt() => {
                 Err(self.error(high, "a number that is not below the first one"))
             }
             _ => Ok(()),
@@ -137,17 +122,12 @@ impl Compiler<'_> {
     }
 }
 
-/// Returns the value of a numeric constant with its signs applied. An integer is an `Int` if it fits, as in Java.
-fn constant(expr: &Expr<'_>) -> Option<Value<'static>> {
+/// Returns the value of a numeric constant with its signs applied.
+fn constant(expr: &Expr<'_>) -> Option<Number> {
     match &expr.kind {
-        Kind::Integer(value) => Some(i32::try_from(*value).map_or(Value::Long(*value), Value::Int)),
-        Kind::Decimal(value) => Some(Value::Double(*value)),
-        Kind::Negate(inner) => match constant(inner)? {
-            Value::Int(value) => Some(Value::Int(-value)),
-            Value::Long(value) => Some(Value::Long(-value)),
-            Value::Double(value) => Some(Value::Double(-value)),
-            _ => None,
-        },
+        Kind::Integer(value) => Some(Number::Integer((*value).into())),
+        Kind::Decimal(value) => Some(Number::Decimal(*value)),
+        Kind::Negate(inner) => Some(-constant(inner)?),
         _ => None,
     }
 }
@@ -175,8 +155,19 @@ mod tests {
                 "character 14: expected a value (NULL is compared with IS NULL), found `NULL`",
             ),
             (
-                "a > 0.0",
-                "character 5: expected a decimal above 0 that fits a double (zero is written 0), found `0.0`",
+                "a LIKE 'E%'",
+                "character 3: expected STARTSWITH, ENDSWITH or CONTAINS in place of LIKE, found `LIKE`",
+            ),
+            (
+                "a + 1 > 100",
+                "character 3: expected a comparison (there is no arithmetic, and a name has only letters, digits, _ and $), found `+`",
+            ),
+            ("a = 1 b = 2", "character 7: expected AND, OR or the end, found `b`"),
+            ("a = b = c", "character 7: expected AND, OR or the end, found `=`"),
+            ("-a < 1", "character 1: expected a number or a property, found `-a`"),
+            (
+                "a = 1 AND vip",
+                "character 11: expected a comparison, such as = TRUE or IS NOT NULL after the name, found `vip`",
             ),
             ("a IN (1)", "character 7: expected a string in single quotes, found `1`"),
             (
@@ -194,16 +185,15 @@ mod tests {
 
     #[test]
     fn limits_are_inclusive() {
-        let nested = |levels: usize| "(".repeat(levels - 1) + "a" + &")".repeat(levels - 1);
-        // The first comparison nests nothing.
-        let chained = |links: usize| "a = TRUE".to_string() + &" = TRUE".repeat(links);
-        let operands = |count: usize| vec!["a"; count].join(" OR ");
-        let names = |count: usize| (0..count).map(|n| format!("a{n}")).collect::<Vec<_>>().join(" OR ");
+        let nested = |levels: usize| "(".repeat(levels - 1) + "TRUE" + &")".repeat(levels - 1);
+        let negated = |levels: usize| "NOT ".repeat(levels - 1) + "TRUE";
+        let operands = |count: usize| vec!["TRUE"; count].join(" OR ");
+        let names = |count: usize| (0..count).map(|n| format!("a{n} = 1")).collect::<Vec<_>>().join(" OR ");
         let long = |length: usize| format!("a = '{}'", "x".repeat(length - 6));
         type Expressions<'e> = &'e dyn Fn(usize) -> String;
         let cases: [(Expressions<'_>, usize, &str); 5] = [
             (&nested, MAX_DEPTH, "at most 64 levels of nesting"),
-            (&chained, MAX_DEPTH, "at most 64 levels of nesting"),
+            (&negated, MAX_DEPTH, "at most 64 levels of nesting"),
             (&operands, MAX_OPERANDS, "at most 1024 names and values"),
             (&names, MAX_NAMES, "at most 32 different properties"),
             (&long, MAX_LENGTH, "the end after 32768 bytes"),

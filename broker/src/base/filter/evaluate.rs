@@ -1,10 +1,9 @@
-//! Evaluates a filter expression against a message. Follows RocketMQ where it differs from SQL: properties are strings
-//! and are converted to the type of the other operand. If a conversion fails, the whole expression fails, unless an
-//! `AND` or `OR` has already short-circuited.
+//! Evaluates a filter expression against a message. Properties are strings, and are converted to the type of the other
+//! operand. A comparison with a property that is missing, or that is no number, is unknown.
 
 use std::cmp::Ordering;
 
-use super::numbers;
+use super::numbers::Number;
 use super::parse::{Anchor, Relation};
 
 /// Maximum number of distinct properties in an expression.
@@ -17,18 +16,11 @@ pub struct Program {
     pub(super) condition: Condition,
 }
 
-/// The value of an operand.
-#[derive(Debug, Clone, Copy, PartialEq)]
-pub enum Value<'a> {
-    /// A missing property, or `NULL`.
-    Unknown,
+/// The value of an operand that is not a missing property.
+#[derive(Debug, Clone, Copy)]
+enum Value<'a> {
     Bool(bool),
-    /// A 32-bit integer. A string compared with it must also fit 32 bits.
-    Int(i32),
-    /// An integer that needs more than 32 bits.
-    Long(i64),
-    /// A number with a decimal point or an exponent.
-    Double(f64),
+    Number(Number),
     /// A property or a string.
     Text(&'a str),
 }
@@ -38,19 +30,14 @@ pub enum Value<'a> {
 pub(super) enum Operand {
     Property(usize),
     Text(Box<str>),
-    /// A numeric constant, or `Value::Unknown` for a negated string.
-    Number(Value<'static>),
-    Condition(Box<Condition>),
-    /// A condition after a minus sign. Its value is unknown, but its evaluation can fail.
-    Discarded(Box<Condition>),
+    Number(Number),
+    Bool(bool),
 }
 
 /// A three-valued condition: true, false or unknown.
 #[derive(Debug, PartialEq)]
 pub(super) enum Condition {
-    Constant(Option<bool>),
-    /// A bare property: false if present, because it is a string, and unknown otherwise.
-    Present(usize),
+    Constant(bool),
     Not(Box<Condition>),
     All(Vec<Condition>),
     Any(Vec<Condition>),
@@ -76,10 +63,6 @@ pub(super) enum Condition {
     },
 }
 
-/// An evaluation error, where Java throws an exception.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Failed;
-
 /// Values of the referenced properties, in the order of the program's names.
 type PropertyValues<'m> = [Option<&'m str>];
 
@@ -94,7 +77,7 @@ impl Program {
             }
         }
 
-        self.condition.evaluate(&found) == Ok(Some(true))
+        self.condition.evaluate(&found) == Some(true)
     }
 }
 
@@ -103,96 +86,65 @@ impl Condition {
         Condition::Not(Box::new(self))
     }
 
-    fn evaluate(&self, found: &PropertyValues<'_>) -> Result<Option<bool>, Failed> {
-        Ok(match self {
-            Condition::Constant(truth) => *truth,
-            Condition::Present(property) => found[*property].map(|_| false),
-            Condition::Not(inner) => inner.evaluate(found)?.map(|truth| !truth),
+    /// Returns `None` for unknown.
+    fn evaluate(&self, found: &PropertyValues<'_>) -> Option<bool> {
+        match self {
+            Condition::Constant(truth) => Some(*truth),
+            Condition::Not(inner) => inner.evaluate(found).map(|truth| !truth),
             Condition::All(members) => {
-                short_circuit(members.iter().map(|member| member.evaluate(found)), false)?
+                short_circuit(members.iter().map(|member| member.evaluate(found)), false)
             }
             Condition::Any(members) => {
-                short_circuit(members.iter().map(|member| member.evaluate(found)), true)?
+                short_circuit(members.iter().map(|member| member.evaluate(found)), true)
             }
-            Condition::Equal(sides) => match (sides[0].value(found)?, sides[1].value(found)?) {
-                (Value::Unknown, Value::Unknown) => Some(true),
-                (Value::Unknown, _) => None,
-                (_, Value::Unknown) => Some(false),
-                (left, right) => Some(compare(left, right)?.is_eq()),
+            // SQL has unknown for any missing side, but that would skip messages which a Java broker delivers.
+            Condition::Equal(sides) => match (sides[0].value(found), sides[1].value(found)) {
+                (None, None) => Some(true),
+                (None, Some(_)) => None,
+                (Some(_), None) => Some(false),
+                (Some(left), Some(right)) => left.equals(right),
             },
-            Condition::Missing(operand) => Some(operand.value(found)? == Value::Unknown),
-            Condition::Order(relation, sides) => {
-                relation.evaluate(sides[0].value(found)?, &sides[1], found)?
-            }
+            Condition::Missing(operand) => Some(operand.value(found).is_none()),
+            Condition::Order(relation, sides) => relation.evaluate(&sides[0], &sides[1], found),
             Condition::Between { parts, not } => {
                 let [value, low, high] = &**parts;
-                let value = value.value(found)?;
-                let bounds = if *not {
-                    [(Relation::Less, low), (Relation::Greater, high)]
-                } else {
-                    [(Relation::GreaterOrEqual, low), (Relation::LessOrEqual, high)]
-                };
-                short_circuit(
-                    bounds.iter().map(|(relation, bound)| relation.evaluate(value, bound, found)),
-                    *not,
-                )?
+                let bounds = [(Relation::GreaterOrEqual, low), (Relation::LessOrEqual, high)];
+                let checks = bounds.iter().map(|(relation, bound)| relation.evaluate(value, bound, found));
+                short_circuit(checks, false).map(|is_inside| is_inside != *not)
             }
             Condition::In { property, list, not } => found[*property]
                 .map(|text| list.binary_search_by(|known| (**known).cmp(text)).is_ok() != *not),
-            // As in Java, a search for the empty string is false even when negated.
-            Condition::Search { text, .. } if text.is_empty() => Some(false),
-            Condition::Search { value, anchor, text, not } => Some(match value.value(found)? {
-                Value::Text(value) => anchor.has(value, text) != *not,
+            Condition::Search { value, anchor, text, not } => Some(match value.value(found) {
+                Some(Value::Text(value)) => anchor.has(value, text) != *not,
                 _ => false,
             }),
-        })
+        }
     }
 }
 
 /// Evaluates conditions from left to right and stops at the first that equals `decisive`: true for `OR`, false for
 /// `AND`.
-fn short_circuit(
-    conditions: impl Iterator<Item = Result<Option<bool>, Failed>>,
-    decisive: bool,
-) -> Result<Option<bool>, Failed> {
+fn short_circuit(conditions: impl Iterator<Item = Option<bool>>, decisive: bool) -> Option<bool> {
     let mut unknown = false;
     for condition in conditions {
-        match condition? {
-            Some(truth) if truth == decisive => return Ok(Some(decisive)),
+        match condition {
+            Some(truth) if truth == decisive => return Some(decisive),
             Some(_) => {}
             None => unknown = true,
         }
     }
-    Ok((!unknown).then_some(!decisive))
+    (!unknown).then_some(!decisive)
 }
 
 impl Relation {
-    /// Compares numerically. Two strings are parsed as doubles. The right side is not evaluated if the left is unknown.
-    fn evaluate(
-        self,
-        left: Value<'_>,
-        right: &Operand,
-        found: &PropertyValues<'_>,
-    ) -> Result<Option<bool>, Failed> {
-        if left == Value::Unknown {
-            return Ok(None);
-        }
-
-        let order = match (left, right.value(found)?) {
-            (_, Value::Unknown) => return Ok(None),
-            (Value::Text(left), Value::Text(right)) => {
-                let double = |text| numbers::double(text).map(Value::Double).ok_or(Failed);
-                compare(double(left)?, double(right)?)?
-            }
-            (left, right) => compare(left, right)?,
-        };
-
-        Ok(Some(match self {
+    fn evaluate(self, left: &Operand, right: &Operand, found: &PropertyValues<'_>) -> Option<bool> {
+        let order = left.value(found)?.compare_numbers(right.value(found)?)?;
+        Some(match self {
             Relation::Less => order.is_lt(),
             Relation::LessOrEqual => order.is_le(),
             Relation::Greater => order.is_gt(),
             Relation::GreaterOrEqual => order.is_ge(),
-        }))
+        })
     }
 }
 
@@ -207,65 +159,38 @@ impl Anchor {
 }
 
 impl Operand {
-    fn value<'v>(&'v self, found: &PropertyValues<'v>) -> Result<Value<'v>, Failed> {
-        Ok(match self {
-            Operand::Property(property) => found[*property].map_or(Value::Unknown, Value::Text),
-            Operand::Text(text) => Value::Text(text),
-            Operand::Number(number) => *number,
-            Operand::Condition(inner) => inner.evaluate(found)?.map_or(Value::Unknown, Value::Bool),
-            Operand::Discarded(inner) => {
-                inner.evaluate(found)?;
-                Value::Unknown
-            }
-        })
+    fn value<'v>(&'v self, found: &PropertyValues<'v>) -> Option<Value<'v>> {
+        match self {
+            Operand::Property(property) => found[*property].map(Value::Text),
+            Operand::Text(text) => Some(Value::Text(text)),
+            Operand::Number(number) => Some(Value::Number(*number)),
+            Operand::Bool(truth) => Some(Value::Bool(*truth)),
+        }
     }
-}
-
-/// Compares two known values. A string is converted to the type of the other value. A boolean compared with a number is
-/// always less.
-pub(super) fn compare(left: Value<'_>, right: Value<'_>) -> Result<Ordering, Failed> {
-    Ok(match (left, right) {
-        (Value::Text(left), Value::Text(right)) => left.cmp(right),
-        (Value::Bool(_), Value::Text(_)) => return Err(Failed),
-        (Value::Text(left), right) => compare(read_as(right, left)?, right)?,
-        (left, Value::Text(right)) => compare(left, read_as(left, right)?)?,
-        (Value::Bool(left), Value::Bool(right)) => left.cmp(&right),
-        _ => match (left.integer(), right.integer()) {
-            (Some(left), Some(right)) => left.cmp(&right),
-            _ => match (left.double(), right.double()) {
-                (Some(left), Some(right)) => left.total_cmp(&right),
-                _ => Ordering::Less,
-            },
-        },
-    })
-}
-
-/// Converts a string to the type of `other`.
-fn read_as(other: Value<'_>, text: &str) -> Result<Value<'static>, Failed> {
-    let integer = || numbers::integer(text).ok_or(Failed);
-    Ok(match other {
-        Value::Bool(_) => Value::Bool(text.eq_ignore_ascii_case("true")),
-        Value::Int(_) => Value::Int(i32::try_from(integer()?).map_err(|_| Failed)?),
-        Value::Long(_) => Value::Long(integer()?),
-        Value::Double(_) => Value::Double(numbers::double(text).ok_or(Failed)?),
-        Value::Text(_) | Value::Unknown => return Err(Failed),
-    })
 }
 
 impl Value<'_> {
-    fn integer(self) -> Option<i64> {
-        match self {
-            Value::Int(value) => Some(value.into()),
-            Value::Long(value) => Some(value),
-            _ => None,
+    fn equals(self, other: Value<'_>) -> Option<bool> {
+        match (self, other) {
+            (Value::Text(left), Value::Text(right)) => Some(left == right),
+            (Value::Bool(left), Value::Bool(right)) => Some(left == right),
+            (Value::Bool(truth), Value::Text(text)) | (Value::Text(text), Value::Bool(truth)) => {
+                Some(text.eq_ignore_ascii_case("true") == truth)
+            }
+            (Value::Bool(_), Value::Number(_)) | (Value::Number(_), Value::Bool(_)) => Some(false),
+            _ => self.compare_numbers(other).map(Ordering::is_eq),
         }
     }
 
-    fn double(self) -> Option<f64> {
+    fn compare_numbers(self, other: Value<'_>) -> Option<Ordering> {
+        Some(self.number()?.compare(other.number()?))
+    }
+
+    fn number(self) -> Option<Number> {
         match self {
-            Value::Double(value) => Some(value),
-            // Java also loses precision on a long.
-            _ => self.integer().map(|value| value as f64),
+            Value::Number(number) => Some(number),
+            Value::Text(text) => Number::parse(text),
+            Value::Bool(_) => None,
         }
     }
 }
@@ -277,8 +202,9 @@ mod tests {
     /// Results produced by Java RocketMQ. The file's header explains how.
     const JAVA_RESULTS: &str = include_str!("judged.tsv");
 
+    /// Each case begins with Java's result. Where ours differs, `>` and our result follow.
     #[test]
-    fn messages_are_filtered_as_java_filters_them() {
+    fn saved_cases_have_their_results() {
         let cases = JAVA_RESULTS.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
         let mut wrong = Vec::new();
         for case in cases {
@@ -289,10 +215,34 @@ mod tests {
             let program = Program::compile(&expression);
             let actual = program.map(|p| p.matches(properties.iter().filter_map(|p| p.split_once('='))));
             let actual = actual.map_or("refused", |wanted| if wanted { "yes" } else { "no" });
-            if actual != expected {
+            if Some(actual) != expected.rsplit('>').next() {
                 wrong.push(format!("{actual} instead of {plain}"));
             }
         }
         assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    }
+
+    #[test]
+    fn a_filter_selects_what_it_says() {
+        for (expression, properties, want) in [
+            ("amount > 100", "amount=150.50", true),
+            ("amount > 100", "amount=3000000000", true),
+            ("amount > 100", "amount=99.99", false),
+            ("amount = 100", "amount=100.00", true),
+            ("amount > 0.0", "amount=0.01", true),
+            ("amount BETWEEN 1 AND 200", "amount=150.50", true),
+            ("amount > 100 OR region = 'EU'", "amount=none,region=EU", true),
+            ("NOT amount > 100", "amount=none", false),
+            ("NOT region = 'EU'", "region=US", true),
+            ("NOT region = 'EU' AND amount > 1", "region=US,amount=1", false),
+            ("TRUE = vip -- a comment", "vip=true", true),
+        ] {
+            let entries = properties.split(',').filter_map(|entry| entry.split_once('='));
+            assert_eq!(
+                Program::compile(expression).unwrap().matches(entries),
+                want,
+                "{expression}: {properties}"
+            );
+        }
     }
 }

@@ -1,4 +1,7 @@
-//! Parses numbers as Java's `Integer`, `Long` and `Double` do.
+//! Numbers in filters. They are compared by value, whatever their notation.
+
+use std::cmp::Ordering;
+use std::ops::Neg;
 
 /// Code points of the non-ASCII zero digits that Java accepts. Each is followed by the digits 1 to 9.
 const ZEROS: &[u32] = &[
@@ -7,109 +10,60 @@ const ZEROS: &[u32] = &[
     0x1c40, 0x1c50, 0xa620, 0xa8d0, 0xa900, 0xa9d0, 0xa9f0, 0xaa50, 0xabf0, 0xff10,
 ];
 
-/// Parses an integer: an optional sign followed by digits only.
-pub fn integer(text: &str) -> Option<i64> {
-    let (negative, digits) = sign(text);
-    if digits.is_empty() {
-        return None;
-    }
-    // Accumulates negatively, because `i64::MIN` has no positive counterpart.
-    let below = digits.chars().try_fold(0i64, |sum, c| sum.checked_mul(10)?.checked_sub(digit(c)?))?;
-    if negative { Some(below) } else { below.checked_neg() }
+/// A number, which is never NaN. Integers are exact, because ids often have more digits than a double.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub enum Number {
+    Integer(i128),
+    Decimal(f64),
 }
 
-fn digit(c: char) -> Option<i64> {
-    if let Some(digit) = c.to_digit(10) {
-        return Some(digit as i64);
-    }
-    ZEROS.iter().map(|zero| (c as u32).wrapping_sub(*zero)).find(|digit| *digit < 10).map(i64::from)
-}
+impl Number {
+    /// Reads a property. Surrounding whitespace is ignored, and so is a type suffix as in `1.5f`.
+    pub fn parse(text: &str) -> Option<Number> {
+        let text = text.trim();
+        if let Some(value) = integer(text) {
+            return Some(Number::Integer(value));
+        }
 
-/// Parses a floating-point number. Ignores surrounding whitespace and accepts `1e3`, `1.5f`, `0x1.8p1`, `NaN` and
-/// `Infinity`.
-pub fn double(text: &str) -> Option<f64> {
-    let (negative, number) = sign(text.trim_matches(|c| c <= ' '));
-    let size = match number.as_bytes() {
-        b"NaN" => return Some(f64::NAN),
-        b"Infinity" => f64::INFINITY,
-        [b'0', b'x' | b'X', ..] => hexadecimal(&strip_type_suffix(number)[2..])?,
-        [b'0'..=b'9' | b'.', ..] => strip_type_suffix(number).parse().ok()?,
-        _ => return None,
-    };
-    Some(if negative { -size } else { size })
-}
-
-fn sign(text: &str) -> (bool, &str) {
-    match text.as_bytes().first() {
-        Some(b'-') => (true, &text[1..]),
-        Some(b'+') => (false, &text[1..]),
-        _ => (false, text),
-    }
-}
-
-fn strip_type_suffix(number: &str) -> &str {
-    number.strip_suffix(['f', 'F', 'd', 'D']).unwrap_or(number)
-}
-
-/// Parses `1.8p1`: hexadecimal digits and a mandatory binary exponent.
-fn hexadecimal(number: &str) -> Option<f64> {
-    let (digits, power) = number.split_once(['p', 'P'])?;
-    let (down, power) = sign(power);
-    if power.is_empty() || !power.bytes().all(|b| b.is_ascii_digit()) {
-        return None;
+        let value: f64 = text.strip_suffix(['f', 'F', 'd', 'D']).unwrap_or(text).parse().ok()?;
+        (!value.is_nan()).then_some(Number::Decimal(value))
     }
 
-    // The input is far shorter than 2^32 digits, so capping the exponent cannot change the result.
-    let power = power.parse::<i64>().unwrap_or(i64::MAX).min(1 << 32);
-
-    let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
-    if whole.is_empty() && fraction.is_empty() {
-        return None;
-    }
-
-    let mut bits = 0u64;
-    let mut dropped = 0;
-    for c in whole.chars().chain(fraction.chars()) {
-        let digit = c.to_digit(16)? as u64;
-        if bits >> 60 == 0 {
-            bits = bits << 4 | digit;
-        } else {
-            // Beyond the available precision, but still needed to break ties in rounding.
-            dropped += 4;
-            bits |= u64::from(digit != 0);
+    pub fn compare(self, other: Number) -> Ordering {
+        let by_doubles = |left: f64, right: f64| left.partial_cmp(&right).expect("a number is never NaN");
+        match (self, other) {
+            (Number::Integer(left), Number::Integer(right)) => left.cmp(&right),
+            (Number::Decimal(left), Number::Decimal(right)) => by_doubles(left, right),
+            // If the doubles are equal, the decimal is a whole number, and the integer may have been rounded.
+            (Number::Integer(left), Number::Decimal(right)) => {
+                by_doubles(left as f64, right).then(left.cmp(&(right as i128)))
+            }
+            (Number::Decimal(_), Number::Integer(_)) => other.compare(self).reverse(),
         }
     }
-
-    let exponent = if down { -power } else { power } + dropped - 4 * fraction.len() as i64;
-    Some(scaled(bits, exponent))
 }
 
-/// Returns `bits` times two to the power of `exponent`, rounded half to even.
-fn scaled(bits: u64, exponent: i64) -> f64 {
-    if bits == 0 {
-        return 0.0;
-    }
-    let highest = exponent + bits.ilog2() as i64;
-    if highest > 1023 {
-        return f64::INFINITY;
-    }
+impl Neg for Number {
+    type Output = Number;
 
-    // Numbers below 2^-1022 have fewer than 53 bits.
-    let highest = highest.max(-1022);
-    let mantissa = match highest - 52 - exponent {
-        left @ ..=0 => bits << -left,
-        right @ 1..=64 => {
-            let bits = bits as u128;
-            let half = 1u128 << (right - 1);
-            let floor = bits >> right;
-            let rest = bits & (2 * half - 1);
-            floor as u64 + u64::from(rest > half || rest == half && floor & 1 == 1)
+    fn neg(self) -> Number {
+        match self {
+            Number::Integer(value) => Number::Integer(-value),
+            Number::Decimal(value) => Number::Decimal(-value),
         }
-        _ => 0,
-    };
+    }
+}
 
-    // The implicit leading bit of `mantissa`, if set, increments the exponent, and so does a rounding carry.
-    f64::from_bits((((highest + 1022) as u64) << 52) + mantissa)
+/// Parses an optional sign followed by digits only.
+fn integer(text: &str) -> Option<i128> {
+    let digits = text.strip_prefix(['+', '-']).unwrap_or(text);
+    let size = digits.chars().try_fold(0i128, |sum, c| sum.checked_mul(10)?.checked_add(digit(c)?.into()))?;
+    (!digits.is_empty()).then_some(if text.starts_with('-') { -size } else { size })
+}
+
+fn digit(c: char) -> Option<u32> {
+    c.to_digit(10)
+        .or_else(|| ZEROS.iter().map(|zero| (c as u32).wrapping_sub(*zero)).find(|digit| *digit < 10))
 }
 
 #[cfg(test)]
@@ -117,54 +71,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn integers_are_parsed_as_in_java() {
-        for (text, want) in [
-            ("0", Some(0)),
-            ("+007", Some(7)),
-            ("-9223372036854775808", Some(i64::MIN)),
-            ("9223372036854775808", None),
-            ("", None),
-            ("-", None),
-            ("+-1", None),
-            (" 1", None),
-            ("1.0", None),
-            ("１２", Some(12)),
-            ("-٣", Some(-3)),
+    fn numbers_compare_by_value() {
+        for (left, want, right) in [
+            ("150.50", Ordering::Greater, "100"),
+            ("3000000000", Ordering::Greater, "100"),
+            (" +007\n", Ordering::Equal, "7.0"),
+            ("1E+3", Ordering::Equal, "1000"),
+            ("1.5f", Ordering::Equal, "1.5"),
+            ("-0.0", Ordering::Equal, "0"),
+            ("１２", Ordering::Equal, "12"),
+            ("-٣", Ordering::Less, "-2.5"),
+            ("9007199254740993", Ordering::Greater, "9007199254740992"),
+            ("9007199254740992.0", Ordering::Less, "9007199254740993"),
+            ("-Infinity", Ordering::Less, "-99999999999999999999"),
         ] {
-            assert_eq!(integer(text), want, "{text}");
+            let order = Number::parse(left).unwrap().compare(Number::parse(right).unwrap());
+            assert_eq!(order, want, "{left} and {right}");
         }
-    }
-
-    #[test]
-    fn doubles_are_parsed_as_in_java() {
-        for (text, want) in [
-            (" 1.5 ", 1.5),
-            ("\t-.5e1\n", -5.0),
-            ("5.", 5.0),
-            ("1e3f", 1000.0),
-            ("2D", 2.0),
-            ("-Infinity", f64::NEG_INFINITY),
-            ("1e999", f64::INFINITY),
-            ("0x1.8p1", 3.0),
-            ("0X.8P+1d", 1.0),
-            ("-0x10p-1", -8.0),
-            ("0x1.fffffffffffff8p0", 2.0),
-            ("0x1.00000000000008p0", 1.0),
-            ("0x1.000000000000080000000001p0", 1.0 + f64::EPSILON),
-            ("0x1p-1074", f64::from_bits(1)),
-            ("0x1p-1075", 0.0),
-            ("0x1.8p-1075", f64::from_bits(1)),
-            ("0x1p99999999999999999999", f64::INFINITY),
-            ("0x1p-99999999999999999999", 0.0),
-        ] {
-            assert_eq!(double(text).map(f64::to_bits), Some(want.to_bits()), "{text}");
-        }
-        assert!(double("-NaN").unwrap().is_nan());
-        for text in [
-            "", " ", "-", "inf", "nan", "infinity", "1_0", "0x", "0x1", "0xp1", "0x1p", "1e", "+-1", "１",
-            "1ff",
-        ] {
-            assert_eq!(double(text), None, "{text}");
+        for text in ["", " ", "-", "NaN", "1_0", "1,5", "0x1", "1e", "+-1", "1ff"] {
+            assert_eq!(Number::parse(text), None, "{text}");
         }
     }
 }

@@ -1,8 +1,7 @@
-//! Parses an SQL92 filter expression as RocketMQ's parser does. Semantic checks are in [`super::compile`].
+//! Parses an SQL92 filter expression. Semantic checks are in [`super::compile`].
 //!
-//! Precedence, lowest first: `OR`; `AND`; `=`, `<>`, `IS [NOT] NULL`; `<`, `<=`, `>`, `>=`, `[NOT] BETWEEN`,
-//! `[NOT] IN`, `[NOT] CONTAINS`, `STARTSWITH`, `ENDSWITH`; unary `+`, `-`, `NOT`. So `NOT a = 'x'` is `(NOT a) = 'x'`.
-//! As in Java, input after a complete expression is ignored: `a = 1 b` is `a = 1`.
+//! Precedence, lowest first: `OR`, `AND`, `NOT`, a comparison, a sign. Unlike Java's parser, it rejects input after a
+//! complete expression, because a filter that ignored it would skip messages.
 
 use std::borrow::Cow;
 use std::ops::Range;
@@ -11,7 +10,7 @@ use std::ops::Range;
 pub const MAX_LENGTH: usize = 32 << 10;
 /// Maximum number of names and constants, not counting the items of `IN` lists.
 pub const MAX_OPERANDS: usize = 1_024;
-/// Maximum nesting of parentheses, signs, `NOT` and chained comparisons.
+/// Maximum nesting of parentheses, signs and `NOT`.
 pub const MAX_DEPTH: usize = 64;
 
 /// A syntax or validation error in a filter expression.
@@ -56,8 +55,7 @@ pub enum Kind<'t> {
     Text(Cow<'t, str>),
     Integer(i64),
     Decimal(f64),
-    /// `TRUE`, `FALSE`, `NULL`.
-    Bool(Option<bool>),
+    Bool(bool),
     Negate(Box<Expr<'t>>),
     Not(Box<Expr<'t>>),
     /// Joined by `AND`.
@@ -119,7 +117,10 @@ pub fn parse(text: &str) -> Result<Expr<'_>, FilterError> {
     }
     let mut parser = Parser { text, token: Token::End, span: 0..0, previous_end: 0, depth: 0, operands: 0 };
     parser.advance()?;
-    parser.any()
+
+    let expr = parser.any()?;
+    parser.expect(Token::End, expected_after_condition(parser.token))?;
+    Ok(expr)
 }
 
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -152,7 +153,7 @@ impl<'t> Parser<'t> {
     }
 
     fn all(&mut self) -> Result<Expr<'t>, FilterError> {
-        self.joined("AND", Self::equality, Kind::All)
+        self.joined("AND", Self::negation, Kind::All)
     }
 
     fn joined(
@@ -174,61 +175,56 @@ impl<'t> Parser<'t> {
         Ok(self.expr(start, kind(members)))
     }
 
-    fn equality(&mut self) -> Result<Expr<'t>, FilterError> {
+    fn negation(&mut self) -> Result<Expr<'t>, FilterError> {
         let start = self.span.start;
-        let mut left = self.comparison()?;
-        for link in 0.. {
-            let kind = if self.take(Token::Symbol("="))? {
-                Kind::Equal { sides: Box::new([left, self.comparison()?]), not: false }
-            } else if self.take(Token::Symbol("<>"))? {
-                Kind::Equal { sides: Box::new([left, self.comparison()?]), not: true }
-            } else if self.take(Token::Keyword("IS"))? {
-                let not = self.take(Token::Keyword("NOT"))?;
-                self.expect(Token::Keyword("NULL"), "NULL")?;
-                Kind::IsNull { value: Box::new(left), not }
-            } else {
-                break;
-            };
-            left = self.link(link, start, kind)?;
+        if !self.take(Token::Keyword("NOT"))? {
+            return self.comparison();
         }
-        Ok(left)
+
+        self.descend()?;
+        let inner = self.negation()?;
+        self.depth -= 1;
+        Ok(self.expr(start, Kind::Not(Box::new(inner))))
     }
 
     fn comparison(&mut self) -> Result<Expr<'t>, FilterError> {
         let start = self.span.start;
-        let mut left = self.unary()?;
-        for link in 0.. {
-            let relation = match self.token {
-                Token::Symbol("<") => Some(Relation::Less),
-                Token::Symbol("<=") => Some(Relation::LessOrEqual),
-                Token::Symbol(">") => Some(Relation::Greater),
-                Token::Symbol(">=") => Some(Relation::GreaterOrEqual),
-                _ => None,
-            };
+        let left = self.unary()?;
+        let relation = match self.token {
+            Token::Symbol("<") => Some(Relation::Less),
+            Token::Symbol("<=") => Some(Relation::LessOrEqual),
+            Token::Symbol(">") => Some(Relation::Greater),
+            Token::Symbol(">=") => Some(Relation::GreaterOrEqual),
+            _ => None,
+        };
 
-            let kind = if let Some(relation) = relation {
-                self.advance()?;
-                Kind::Order { relation, sides: Box::new([left, self.unary()?]) }
+        let kind = if let Some(relation) = relation {
+            self.advance()?;
+            Kind::Order { relation, sides: Box::new([left, self.unary()?]) }
+        } else if let Token::Symbol(symbol @ ("=" | "<>")) = self.token {
+            self.advance()?;
+            Kind::Equal { sides: Box::new([left, self.unary()?]), not: symbol == "<>" }
+        } else if self.take(Token::Keyword("IS"))? {
+            let not = self.take(Token::Keyword("NOT"))?;
+            self.expect(Token::Keyword("NULL"), "NULL")?;
+            Kind::IsNull { value: Box::new(left), not }
+        } else {
+            let not = self.take(Token::Keyword("NOT"))?;
+            if self.take(Token::Keyword("BETWEEN"))? {
+                let low = self.unary()?;
+                self.expect(Token::Keyword("AND"), "AND and the highest value")?;
+                Kind::Between { parts: Box::new([left, low, self.unary()?]), not }
+            } else if self.take(Token::Keyword("IN"))? {
+                Kind::In { value: Box::new(left), list: self.list()?, not }
+            } else if let Some(anchor) = self.search()? {
+                Kind::Search { value: Box::new(left), anchor, text: self.string()?, not }
+            } else if not {
+                return Err(self.error("BETWEEN, IN, CONTAINS, STARTSWITH or ENDSWITH"));
             } else {
-                let not = self.take(Token::Keyword("NOT"))?;
-                if self.take(Token::Keyword("BETWEEN"))? {
-                    let low = self.unary()?;
-                    self.expect(Token::Keyword("AND"), "AND and the highest value")?;
-                    Kind::Between { parts: Box::new([left, low, self.unary()?]), not }
-                } else if self.take(Token::Keyword("IN"))? {
-                    Kind::In { value: Box::new(left), list: self.list()?, not }
-                } else if let Some(anchor) = self.search()? {
-                    Kind::Search { value: Box::new(left), anchor, text: self.string()?, not }
-                } else if not {
-                    return Err(self.error("BETWEEN, IN, CONTAINS, STARTSWITH or ENDSWITH"));
-                } else {
-                    break;
-                }
-            };
-
-            left = self.link(link, start, kind)?;
-        }
-        Ok(left)
+                return Ok(left);
+            }
+        };
+        Ok(self.expr(start, kind))
     }
 
     fn unary(&mut self) -> Result<Expr<'t>, FilterError> {
@@ -243,10 +239,6 @@ impl<'t> Parser<'t> {
             Token::Symbol("-") => {
                 self.advance()?;
                 Kind::Negate(Box::new(self.unary()?))
-            }
-            Token::Keyword("NOT") => {
-                self.advance()?;
-                Kind::Not(Box::new(self.unary()?))
             }
             Token::Symbol("(") => {
                 self.advance()?;
@@ -270,13 +262,12 @@ impl<'t> Parser<'t> {
                 Err(_) => return Err(self.error(format!("a whole number up to {}", i64::MAX))),
             },
             Token::Decimal(digits) => match digits.parse() {
-                // Java's range check rejects zero as too small.
-                Ok(value) if value > 0.0 && value < f64::INFINITY => Kind::Decimal(value),
-                _ => return Err(self.error("a decimal above 0 that fits a double (zero is written 0)")),
+                Ok(value) if value < f64::INFINITY => Kind::Decimal(value),
+                _ => return Err(self.error("a decimal that fits a double")),
             },
-            Token::Keyword("TRUE") => Kind::Bool(Some(true)),
-            Token::Keyword("FALSE") => Kind::Bool(Some(false)),
-            Token::Keyword("NULL") => Kind::Bool(None),
+            Token::Keyword("TRUE") => Kind::Bool(true),
+            Token::Keyword("FALSE") => Kind::Bool(false),
+            Token::Keyword("NULL") => return Err(self.error("a value (NULL is compared with IS NULL)")),
             _ => return Err(self.error("a property, a value or (")),
         };
 
@@ -314,15 +305,6 @@ impl<'t> Parser<'t> {
         let Token::Text(quoted) = self.token else { return Err(self.error("a string in single quotes")) };
         self.advance()?;
         Ok(unquote(quoted))
-    }
-
-    /// Builds a node of a comparison chain. Each link after the first permanently adds one level of depth, because a
-    /// chain deepens the tree without nesting.
-    fn link(&mut self, link: usize, start: usize, kind: Kind<'t>) -> Result<Expr<'t>, FilterError> {
-        if link > 0 {
-            self.descend()?;
-        }
-        Ok(self.expr(start, kind))
     }
 
     fn expr(&self, start: usize, kind: Kind<'t>) -> Expr<'t> {
@@ -372,12 +354,12 @@ impl<'t> Parser<'t> {
     }
 }
 
-/// Returns the length of the leading whitespace character or comment. An unterminated comment counts as 0.
+/// Returns the length of the leading whitespace character or comment. An unterminated `/*` counts as 0.
 fn skippable_len(rest: &str) -> usize {
     if rest.starts_with([' ', '\t', '\n', '\r', '\u{c}']) {
         1
     } else if rest.starts_with("--") {
-        rest.find(['\n', '\r']).map_or(0, |end| end + 1)
+        rest.find(['\n', '\r']).map_or(rest.len(), |end| end + 1)
     } else {
         rest.strip_prefix("/*").and_then(|comment| comment.find("*/")).map_or(0, |end| end + 4)
     }
@@ -391,6 +373,18 @@ fn next_token(rest: &str) -> Option<(Token<'_>, usize)> {
         Some(b'0'..=b'9' | b'.') => number(rest),
         Some(b'a'..=b'z' | b'A'..=b'Z' | b'_' | b'$') => Some(name(rest)),
         Some(_) => SYMBOLS.iter().find(|s| rest.starts_with(**s)).map(|s| (Token::Symbol(s), s.len())),
+    }
+}
+
+fn expected_after_condition(found: Token<'_>) -> &'static str {
+    match found {
+        Token::Name(name) if name.eq_ignore_ascii_case("LIKE") => {
+            "STARTSWITH, ENDSWITH or CONTAINS in place of LIKE"
+        }
+        Token::Symbol("+" | "-") => {
+            "a comparison (there is no arithmetic, and a name has only letters, digits, _ and $)"
+        }
+        _ => "AND, OR or the end",
     }
 }
 
@@ -424,7 +418,7 @@ fn unquote(quoted: &str) -> Cow<'_, str> {
     if quoted.contains('\'') { quoted.replace("''", "'").into() } else { quoted.into() }
 }
 
-/// Scans a number. An integer ends after a leading 0 and may have the suffix `L`.
+/// Scans a number. An integer may have the suffix `L`.
 fn number(rest: &str) -> Option<(Token<'_>, usize)> {
     let digits = |from: usize| rest[from..].bytes().take_while(u8::is_ascii_digit).count();
     let whole = digits(0);
@@ -444,12 +438,8 @@ fn number(rest: &str) -> Option<(Token<'_>, usize)> {
         return Some((Token::Decimal(&rest[..end]), end));
     }
 
-    let end = match rest.as_bytes() {
-        [b'0', ..] => 1,
-        _ if whole == 0 => return None,
-        _ => whole + usize::from(rest[whole..].starts_with(['l', 'L'])),
-    };
-    Some((Token::Integer(&rest[..end]), end))
+    let end = whole + usize::from(rest[whole..].starts_with(['l', 'L']));
+    (whole > 0).then(|| (Token::Integer(&rest[..end]), end))
 }
 
 fn name(rest: &str) -> (Token<'_>, usize) {
