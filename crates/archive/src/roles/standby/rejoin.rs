@@ -33,8 +33,8 @@ impl<H: Host> Standby<'_, H> {
                 let message = format!(
                     "another cluster was promoted, and the archive lacks the last {bytes} bytes of this log; to save them there and become a standby, run: gantry rejoin"
                 );
-                self.report(ArchiveRole::Standby, ArchiveReason::Diverged, &message);
                 host.activity().stranded_bytes = Some(bytes);
+                self.report(ArchiveRole::Standby, ArchiveReason::Diverged, &message);
                 return Ok(false);
             }
 
