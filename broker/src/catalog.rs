@@ -3,6 +3,7 @@
 //! | Module | Purpose |
 //! |---|---|
 //! | [`ordered_use`] | marks the topics whose clients depend on their order |
+//! | [`key_moves`] | where a topic's keys have changed queues, and until when delayed ones arrive |
 //! | [`handover`] | facts that a master leaves for the next one |
 //! | `changes`, [`replay`] | changes of the tables on a master, and on a replica that applies them from the log |
 //! | [`limits`], [`paused_queues`], [`stats`] | bounds of the tables, queues whose keys move, and recent traffic |
@@ -12,6 +13,7 @@
 
 mod changes;
 pub mod handover;
+pub mod key_moves;
 pub mod limits;
 pub mod metadata;
 pub mod ordered_use;

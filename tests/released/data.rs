@@ -110,9 +110,12 @@ fn users(master: &mut Connection, group: u32, lines: &mut BTreeSet<String>) -> R
 
 fn subscriptions(master: &mut Connection, group: u32, lines: &mut BTreeSet<String>) -> Result<()> {
     let response = master.call(RequestCode::GET_SUBSCRIPTIONS, &Fields(&[]), b"{}")?;
-    let page = json::parse(&response.body).map_err(Error::other)?;
-    let all = page["subscriptions"].as_object().unwrap().iter();
-    lines.extend(all.map(|(key, subscription)| format!("subscription {group} {key}: {subscription}")));
+    let mut page = json::parse(&response.body).map_err(Error::other)?;
+    for (key, subscription) in page["subscriptions"].as_object_mut().unwrap() {
+        // The start after a kill adds them.
+        subscription.as_object_mut().unwrap().retain(|field, _| field != "pendingResets");
+        lines.insert(format!("subscription {group} {key}: {subscription}"));
+    }
     Ok(())
 }
 

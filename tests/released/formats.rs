@@ -12,6 +12,8 @@
 //! | `moved-dead-letter.bin` | a dead letter from a removed broker group | this file |
 //! | `../1.0.0-formats/dead-letters.json` | the keys of its copy, and the marks of resent dead letters | `broker/src/messaging/dead_letters/tests.rs` |
 //! | `../1.0.0-formats/handover.txt` | the offset keys in which a master leaves facts for the next one | `broker/src/catalog/handover.rs` |
+//! | `../1.0.0-formats/order-facts.json` | a topic's moves of keys and last due times | `broker/src/catalog/tables/subscriptions.rs` |
+//! | `../1.0.0-formats/pending-resets.json` | a subscription with resets that no consumer has picked up | `broker/src/catalog/tables/offsets.rs` |
 //! | `../1.0.0-formats/provisional-list.txt` | the attribute `queue.layout` of a topic without a consumer group | `crates/queue-list/src/declared.rs` |
 //! | `../1.0.0-formats/slave-marker.txt` | the name of the file that shows that a slave has joined | `broker/tests/it/longer_log.rs` |
 //! | `pop-checkpoint.json` | the rows of a POP checkpoint | `broker/src/messaging/pop_state/queue_state.rs` |
@@ -53,7 +55,7 @@ fn a_released_store_keeps_its_demotion_and_its_waiting_promotion() {
         promotion: Some(silence::Request { displace: "faceb4261a92b893-27".to_owned(), entries: 31 }),
         packed_end: 1 << 20,
     };
-    let expected = Saved { record, copy: CopyProgress::Done, restored_end: Some(1985), reset_until_ms: 9000 };
+    let expected = Saved { record, copy: CopyProgress::Done, restored_end: Some(1985) };
 
     for text in [read("archive.json"), serde_json::to_vec(&expected).unwrap()] {
         assert_eq!(serde_json::from_slice::<Saved>(&text).unwrap(), expected);

@@ -36,18 +36,14 @@ impl Caller {
     /// Returns whether a response with this code is sent.
     ///
     /// Java 4.x and C++ clients take any error of an offset query for a missing offset, and skip to the end of the
-    /// queue. After a timeout they ask again. A denial is sent, because nobody could find its cause otherwise.
+    /// queue. After a timeout they ask again. Their heartbeats and the audit log show a denial.
     ///
     /// The Go client takes any response to a send-back for success, and commits its offset past the message. After a
     /// timeout it consumes the message again.
     pub fn gets_response(&self, code: ResponseCode) -> bool {
         let is_misread = match self.code {
             RequestCode::QUERY_CONSUMER_OFFSET => {
-                self.is_before_5_0
-                    && !matches!(
-                        code,
-                        ResponseCode::SUCCESS | ResponseCode::QUERY_NOT_FOUND | ResponseCode::NO_PERMISSION
-                    )
+                self.is_before_5_0 && !matches!(code, ResponseCode::SUCCESS | ResponseCode::QUERY_NOT_FOUND)
             }
             RequestCode::CONSUMER_SEND_MSG_BACK => self.is_go && code != ResponseCode::SUCCESS,
             _ => false,

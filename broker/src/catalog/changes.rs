@@ -40,7 +40,10 @@ impl Catalog {
             // Under the lock, so that an update cannot undo a concurrent step of a move.
             let with_stored_list = |topic: &TopicConfig| {
                 let stored = self.topics.get(&topic.topic_name);
-                topics::with_queue_list(topic.clone(), stored.as_ref().map(|stored| &stored.attributes))
+                // Consumers would not see what is written to the other queues.
+                let read_queue_nums = topic.read_queue_nums.max(topic.write_queue_nums);
+                let topic = TopicConfig { read_queue_nums, ..topic.clone() };
+                topics::with_queue_list(topic, stored.as_ref().map(|stored| &stored.attributes))
             };
             let topics = Vec::from_iter(topics.iter().map(with_stored_list));
 

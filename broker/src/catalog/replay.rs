@@ -60,7 +60,7 @@ fn replay_offsets(catalog: &Catalog) -> io::Result<()> {
                 | Change::Subscription { .. }
                 | Change::Lock(_)
                 | Change::Unlock(_) => apply(catalog, change)?,
-                Change::ResetOffsets { key, queues } => put_offsets(catalog, &key, &queues),
+                Change::ResetOffsets { key, queues } => catalog.offsets.reset(&key, &queues),
                 Change::DeleteTopic { topic, .. } => catalog.offsets.remove_topic(&topic),
                 Change::DeleteGroup { group, clean_offset: true } => catalog.offsets.remove_group(&group),
                 // These were persisted before their records were written.
@@ -256,12 +256,12 @@ fn apply(catalog: &Catalog, change: Change) -> io::Result<()> {
             catalog.offsets.reset(&key, &queues);
             catalog.wake_pulls(&key, &queues);
         }
-        Change::Subscription { key, value } => catalog.offsets.subscriptions.put(&key, value),
+        Change::Subscription { key, value } => catalog.offsets.put_subscription(&key, value),
         Change::PutRequestMode(mode) => catalog.request_modes.put(mode)?,
         Change::PutUser(user) => _ = catalog.users.set(&user.name.clone(), Some(user))?,
         Change::DeleteUser { name } => _ = catalog.users.set(&name, None)?,
         Change::Lock(r) => {
-            _ = catalog.locks.lock(&r.consumer_group, &r.client_id, r.mq_set.into_iter(), Instant::now())
+            catalog.locks.assign(&r.consumer_group, &r.client_id, r.mq_set.into_iter(), Instant::now())
         }
         Change::Unlock(r) => catalog.locks.unlock(&r.consumer_group, &r.client_id, r.mq_set.into_iter()),
         // A broker looks for it when it becomes the master.

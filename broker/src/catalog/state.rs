@@ -14,13 +14,14 @@ use crate::catalog::metadata::Change as MetadataChange;
 use crate::catalog::metadata::log::MetadataLog;
 use crate::catalog::tables::callers::Callers;
 use crate::catalog::tables::clients::Clients;
-use crate::catalog::tables::due_lists::DueLists;
+use crate::catalog::tables::due_topics::DueTopics;
 use crate::catalog::tables::groups::Groups;
 use crate::catalog::tables::holds::Holds;
 use crate::catalog::tables::locks::QueueLocks;
 use crate::catalog::tables::offsets::Offsets;
 use crate::catalog::tables::open_starts::OpenStarts;
 use crate::catalog::tables::readers::Readers;
+use crate::catalog::tables::replays::Replays;
 use crate::catalog::tables::request_modes::RequestModes;
 use crate::catalog::tables::stalls::Stalls;
 use crate::catalog::tables::subscribers::Subscribers;
@@ -62,7 +63,11 @@ pub struct Catalog {
     /// Whether this master has yet to learn the start times of the other broker groups.
     pub uninformed: Uninformed,
     /// The topics that may need their first queue list.
-    pub due_lists: DueLists,
+    pub due_lists: DueTopics,
+    /// The topics that a send has created, and that other broker groups may lack.
+    pub due_copies: DueTopics,
+    /// The orderly groups that read from before a move of keys.
+    pub replays: Replays,
     /// Replicates table changes to slaves through the commit log.
     pub metadata: MetadataLog,
     /// Notified when the broker must register with the name servers again.
@@ -113,7 +118,9 @@ impl Catalog {
             subscribers: Subscribers::default(),
             holds: Holds::default(),
             uninformed: Uninformed::default(),
-            due_lists: DueLists::default(),
+            due_lists: DueTopics::default(),
+            due_copies: DueTopics::default(),
+            replays: Replays::default(),
             metadata: MetadataLog::new(store),
             changed: Notify::new(),
             replica,

@@ -1,13 +1,13 @@
 //! The broker's state other than messages. No table knows the [`super::state::Catalog`] that holds it.
 //!
-//! - Persisted: [`topics`], [`groups`], [`offsets`], [`subscriptions`], [`request_modes`], [`users`]; [`usage`] counts what
+//! - Persisted: [`topics`], [`groups`], [`offsets`], [`resets`], [`subscriptions`], [`request_modes`], [`users`]; [`usage`] counts what
 //!   each tenant holds of them
-//! - In memory only: [`clients`], [`callers`], [`due_lists`], [`holds`], [`inquiries`], [`locks`], [`open_starts`], [`readers`],
-//!   [`requesters`], [`stalls`], [`subscribers`], and pending offset [`resets`]
+//! - In memory only: [`clients`], [`callers`], [`due_topics`], [`holds`], [`inquiries`], [`locks`], [`open_starts`], [`readers`],
+//!   [`replays`], [`requesters`], [`stalls`], [`subscribers`]
 
 pub mod callers;
 pub mod clients;
-pub mod due_lists;
+pub mod due_topics;
 pub mod groups;
 pub mod holds;
 pub mod inquiries;
@@ -15,6 +15,7 @@ pub mod locks;
 pub mod offsets;
 pub mod open_starts;
 pub mod readers;
+pub mod replays;
 pub mod request_modes;
 pub mod requesters;
 pub mod resets;

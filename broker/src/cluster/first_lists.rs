@@ -20,7 +20,7 @@ use tracing::{debug, info};
 
 use crate::catalog::ordered_use::{has_messages, update, wanted_revision};
 use crate::catalog::state::Catalog;
-use crate::catalog::tables::due_lists::MAX_DUE_LISTS;
+use crate::catalog::tables::due_topics::MAX_DUE_TOPICS;
 use crate::catalog::tables::topics::with_queue_list;
 use crate::log::peers::Peers;
 
@@ -77,7 +77,7 @@ pub async fn run(catalog: &Catalog, peers: &Peers) {
             timeout(RETRY_INTERVAL, added).await.unwrap_or_default()
         };
         let last_attempt = Instant::now() + RETRY_TIME;
-        due.extend(added.into_iter().take(MAX_DUE_LISTS - due.len()).map(|topic| (topic, last_attempt)));
+        due.extend(added.into_iter().take(MAX_DUE_TOPICS - due.len()).map(|topic| (topic, last_attempt)));
 
         let obstacles = round(catalog, peers, Vec::from_iter(due.keys().cloned())).await;
         due.retain(|topic, last_attempt| {

@@ -246,6 +246,7 @@ async fn sync_subscriptions(
             MissingEntries::Remove => local.replace(fetched),
             MissingEntries::Keep => fetched.into_iter().for_each(|(key, value)| local.put(&key, Some(value))),
         });
+        catalog.offsets.resume_resets();
         return Ok(SyncOutcome::Applied);
     }
     Ok(SyncOutcome::Stale)

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use client::{Connections, namesrv, replica};
+use protocol::codes::ResponseCode;
 use remoting::{Client, ClientOptions};
 use tokio::time::timeout;
 
@@ -50,10 +51,34 @@ impl Peers {
         groups
     }
 
+    /// Like [`Peers::groups`], but with the broker groups that the operator has declared, if it has. Name servers forget
+    /// one that is down.
+    pub async fn all_groups(&self, replica: &Replica) -> Option<BTreeMap<String, Option<String>>> {
+        let declared = replica.live.load().other_groups.clone();
+        let registered = self.groups(replica).await;
+        if declared.is_empty() {
+            return Some(registered.unwrap_or_default());
+        }
+
+        let mut registered = registered?;
+        Some(declared.iter().map(|name| (name.clone(), registered.remove(name).flatten())).collect())
+    }
+
     /// Returns the connection to a server, or `None` if it cannot be opened in time.
     pub async fn connect(&self, address: &str) -> Option<Client> {
         timeout(replica::TIMEOUT, self.connections.to(address)).await.ok()?.ok()
     }
+}
+
+/// Returns whether a response code means that the broker group is failing over, is busy, or has too few replicas.
+pub fn is_transient(code: ResponseCode) -> bool {
+    matches!(
+        code,
+        ResponseCode::SERVICE_NOT_AVAILABLE
+            | ResponseCode::SLAVE_NOT_AVAILABLE
+            | ResponseCode::FLUSH_SLAVE_TIMEOUT
+            | ResponseCode::SYSTEM_BUSY
+    )
 }
 
 /// Returns the options for the name servers of another cluster, which know neither the members' certificate nor the inner

@@ -4,7 +4,7 @@
 //!
 //! - [`pop_message`]: pop, peek and notification; [`pass`]: their request and result; `response`: response encoding
 //! - `choose`: the order of queues; `visit`: what a pop takes from one queue; [`priority`]: message priorities
-//! - `order`: which messages of a queue a consumer may have at once
+//! - `order`: which messages of a queue a consumer may have at once; [`giving_up`]: which ones it would drop
 //! - [`polling`]: long polling; [`maintenance`]: the background task
 //! - [`ack`]: acknowledgements and changes of the invisible time; [`revive`]: redelivery of expired messages
 //! - [`assignment`]: queue assignment; [`group_start`]: where a new group starts
@@ -16,6 +16,7 @@
 pub mod ack;
 pub mod assignment;
 mod choose;
+pub mod giving_up;
 pub mod group_start;
 pub mod maintenance;
 mod order;

@@ -1,6 +1,8 @@
 //! The read path for consumers.
 //!
 //! - [`queue_reader`]: the records of a queue, wherever they are; [`selector`]: message filters; [`pull`]: a validated pull
+//! - [`reserved`]: the messages that only another member of the group selects; [`moved_keys`]: those that wait
+//!   for the older messages of their keys
 //! - [`cold`]: reads from the archive; [`archive_retention`]: how long it keeps each topic; [`carried`]: dead letters
 //!   whose segment is deleted
 //! - `suggest`: the member to pull from next; `redirects`: pulls redirected to the master; `recreated`: pulls from a
@@ -16,10 +18,12 @@ pub mod carried;
 pub(crate) mod checks;
 pub mod cold;
 pub(crate) mod in_memory;
+pub mod moved_keys;
 pub mod pull;
 pub mod queue_reader;
 pub(crate) mod recreated;
 pub(crate) mod redirects;
+pub mod reserved;
 pub(crate) mod retry_owner;
 pub mod selector;
 pub(crate) mod suggest;

@@ -10,6 +10,7 @@ use super::pop::{Pop, PopContext};
 use super::reads::selector::Expressions;
 use super::schedule::counters::DeliveryCounters;
 use super::schedule::delays::Delays;
+use super::subscriptions::read_history;
 use super::timer::Timers;
 use super::transactions::TransactionContext;
 use super::transactions::resolve::Transactions;
@@ -62,6 +63,8 @@ impl Deref for Subsystems {
 impl Subsystems {
     /// Creates the subsystems. Each loads its state from the log when it is first used.
     pub fn new(catalog: Arc<Catalog>) -> Subsystems {
+        read_history::expect_consumers(&catalog);
+
         let stats = Arc::new(Stats::default());
         let memory = catalog.budgets.memory.clone();
         let expressions = Arc::new(Expressions::new(catalog.config.property_filter, memory));

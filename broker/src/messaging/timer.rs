@@ -24,7 +24,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use protocol::message::NewRecord;
+use protocol::message::{NewRecord, Record};
 use protocol::names::TIMER_TOPIC;
 use protocol::timer::RecallHandle;
 use remoting::shares::Exceeded;
@@ -40,15 +40,16 @@ pub(super) use self::recover::first_needed;
 pub use self::scheduler::Recall;
 use self::scheduler::Scheduler;
 use self::shares::TimerShares;
-use super::schedule::RETRY_DELAY;
 use super::schedule::delays::sleep_until_ms;
 use super::schedule::delivery::NextRun;
+use super::schedule::{RETRY_DELAY, pending};
 use crate::base::clock::{blocking, now_ms};
 use crate::base::error::ResponseError;
 use crate::base::share::Share;
 use crate::catalog::state::Catalog;
 use crate::log::cursor::wait_for_any;
 use crate::log::replica::Replica;
+use crate::log::writes::copy::copy_to;
 use crate::messaging::schedule::counters::DeliveryCounters;
 
 /// Delay before the scheduler reacts to new timers, so that not every send wakes it.
@@ -116,6 +117,28 @@ impl Timers {
         record: &NewRecord<'_>,
         due_ms: i64,
     ) -> Result<usize, ResponseError> {
+        let properties = self.admit(replica, record, due_ms)?;
+        recover::begin(replica, batch.role_generation()).map_err(ResponseError::failed)?;
+
+        let pending_record = NewRecord {
+            properties: &properties,
+            more_properties: "",
+            prepared_transaction_offset: 0,
+            ..*record
+        };
+        Ok(TimerQueue::of(&replica.store).push(batch, &pending_record))
+    }
+
+    /// Checks that a timer may be stored, and returns the properties of its pending record.
+    ///
+    /// # Errors
+    /// Timers are disabled or over their disk quota, or the properties are too long.
+    pub fn admit(
+        &self,
+        replica: &Replica,
+        record: &NewRecord<'_>,
+        due_ms: i64,
+    ) -> Result<String, ResponseError> {
         if !replica.config.timers.enabled {
             return Err(ResponseError::failed(
                 "accurate timer message is not enabled, timerWheelEnable is false",
@@ -130,17 +153,7 @@ impl Timers {
             )));
         }
 
-        let properties =
-            record::pending_properties(record, due_ms).map_err(ResponseError::illegal_message)?;
-        recover::begin(replica, batch.role_generation()).map_err(ResponseError::failed)?;
-
-        let pending_record = NewRecord {
-            properties: &properties,
-            more_properties: "",
-            prepared_transaction_offset: 0,
-            ..*record
-        };
-        Ok(TimerQueue::of(&replica.store).push(batch, &pending_record))
+        record::pending_properties(record, due_ms).map_err(ResponseError::illegal_message)
     }
 
     /// Calls [`Timers::schedule`] if the sender is within its share of the disk quota.
@@ -273,6 +286,32 @@ impl State {
             none => Ok(none.insert(Scheduler::resume(replica, generation, counters.clone())?)),
         }
     }
+}
+
+/// Adds a timer for a committed half message to a batch. It refers to the half message, as its delivery would. The quota
+/// was checked when the message was sent.
+///
+/// # Errors
+/// The initial checkpoint fails, or the half message is invalid.
+pub fn push_committed(
+    replica: &Replica,
+    batch: &mut Batch,
+    half: &Record<'_>,
+    due_ms: i64,
+) -> io::Result<()> {
+    let (topic, queue_id) = pending::target(half).ok_or(io::ErrorKind::InvalidData)?;
+    let message = copy_to(half, topic, queue_id.cast_signed());
+    let properties = record::pending_properties(&message, due_ms).map_err(io::Error::other)?;
+    recover::begin(replica, batch.role_generation())?;
+
+    let pending_record = NewRecord {
+        properties: &properties,
+        store_host: replica.address(),
+        prepared_transaction_offset: half.physical_offset,
+        ..message
+    };
+    TimerQueue::of(&replica.store).push(batch, &pending_record);
+    Ok(())
 }
 
 /// Delivers timer messages when they are due, until the role generation ends.

@@ -4,7 +4,7 @@
 //!
 //! - [`half`]: the format of half messages; [`open`]: unresolved half messages and the planning of checks
 //! - [`resolve`]: tails the half topic and applies each resolution once; [`checks`]: transaction checks sent to
-//!   producers
+//!   producers; [`recipient`]: which producer gets one
 //! - [`listing`]: admin listing of open transactions; [`intervene`]: an administrator's check, commit or rollback
 //! - [`forward`]: copies old half messages to the end of the log; [`origin`]: how such a copy names its first record
 //! - [`copies`]: half messages that a client's retry has stored again; `superseded`: ends them before a check
@@ -23,6 +23,7 @@ pub mod listing;
 pub mod open;
 pub mod origin;
 pub mod proxied;
+pub mod recipient;
 pub mod resolve;
 mod superseded;
 

@@ -219,7 +219,8 @@ impl Broker {
     }
 
     fn on_changes(&self, changes: &[Change]) {
-        const REGISTRATION_KEYS: [&str; 7] = [
+        const REGISTRATION_KEYS: [&str; 8] = [
+            "autoCreateTopicEnable",
             "brokerPermission",
             "namesrvAddr",
             "externalNamesrvAddr",

@@ -66,7 +66,7 @@ async fn remoting_group_on_a_fifo_topic_is_reported_unless_it_locks_queues() {
     let at = |seconds| start + Duration::from_secs(seconds);
     let topic = broker.topics.get("T").unwrap();
     let is_reported = |group| is_read_concurrently(&broker.consumption_context, group, &topic, at(70));
-    broker.locks.lock("orderly", "c", std::iter::once(broker.message_queue("T", 0)), at(20));
+    broker.locks.assign("orderly", "c", std::iter::once(broker.message_queue("T", 0)), at(20));
     assert_eq!(["concurrent", "orderly"].map(is_reported), [true, false]);
 }
 

@@ -208,6 +208,22 @@ async fn a_subscriber_without_offsets_has_a_lag_unless_it_broadcasts() {
     assert_eq!(holder, Some(Holder::OwnOffsets { group: "B".into(), topic: "T".into() }), "it may lag");
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_topic_that_the_running_consumers_have_left_has_no_lag() {
+    let dir = tempfile::tempdir().unwrap();
+    let member = Member::start(dir.path(), &[]).await;
+    let mut wire = member.connect().await;
+    for topic in ["T", "Old"] {
+        wire.put(topic, "one", "").await;
+    }
+    member.broker.group_or_create("G").unwrap();
+    member.broker.commit_offset("G", "Old", 0, 0).unwrap();
+    assert_eq!(lags(&scrape(&member.broker)), ["G Old 1 0h"]);
+
+    wire.call(RequestCode::HEART_BEAT, &[], heartbeat("G", "CLUSTERING").as_bytes()).await;
+    assert_eq!(lags(&scrape(&member.broker)), ["G T 1 0h"]);
+}
+
 fn heartbeat(group: &str, model: &str) -> String {
     format!(
         r#"{{"clientID":"c","producerDataSet":[{{"groupName":"P"}}],"consumerDataSet":[{{"groupName":"{group}",

@@ -109,8 +109,12 @@ async fn only_messages_that_were_never_delivered_count_as_skipped() {
         [ResetAfterDelivery, ResetAfterDelivery, ResetAfterDelivery, Skipped].map(Some)
     );
 
-    // A restart forgets the pending reset, and the consumer continues where it was.
+    // A consumer that ignores all redirects continues where it was.
     let mut fixture = fixture.restart().await;
+    for _ in 0..3 {
+        assert_eq!(fixture.wire.pull("T", "2", "*", "0").await.code, ResponseCode::PULL_OFFSET_MOVED);
+    }
+    fixture.pull_one(2, "*").await;
     fixture.pull_one(3, "*").await;
     assert_eq!(fixture.gaps().await[3], Some(ResetAfterDelivery));
 }

@@ -185,7 +185,19 @@ async fn topic_change_applies_immediately_to_connections_that_sent_to_it() {
     ];
     for (change, expected) in changes {
         match change {
-            Some((queues, perm)) => steady.create_topic("T", queues, perm).await,
+            Some((queues, perm)) => {
+                let topic = format!(
+                    r#"{{"topicName":"T","readQueueNums":{queues},"writeQueueNums":{queues},"perm":{perm}}}"#
+                );
+                let list = format!(r#"{{"topicConfigList":[{topic}]}}"#);
+                steady
+                    .call(
+                        RequestCode::UPDATE_AND_CREATE_TOPIC_LIST,
+                        &[("removesUsedQueues", "true")],
+                        list.as_bytes(),
+                    )
+                    .await
+            }
             None => steady.call(RequestCode::DELETE_TOPIC_IN_BROKER, &[("topic", "T")], b"").await,
         };
         for n in 0..6 {

@@ -339,3 +339,124 @@ async fn transactions_of_grpc_clients_are_found_by_id_and_sender_after_a_restart
     assert_eq!(pulled.messages(), [(0, "early".to_owned()), (1, "open".to_owned())]);
     assert!(!String::from_utf8_lossy(&pulled.body).contains("-sender"));
 }
+
+/// Connects a producer of group `P` that has committed a transaction to a topic.
+async fn producer_of(broker: &Running, id: &str, topic: &str) -> Wire {
+    let mut wire = broker.connect().await;
+    let heartbeat = format!(r#"{{"clientID":"{id}","producerDataSet":[{{"groupName":"P"}}]}}"#);
+    wire.call(RequestCode::HEART_BEAT, &[], heartbeat.as_bytes()).await;
+    let half = half_offsets(
+        &wire.put(topic, id, &format!("{HALF}CHECK_IMMUNITY_TIME_IN_SECONDS\u{1}60\u{2}")).await,
+    );
+    end(&mut wire, half.each_ref().map(String::as_str), "8").await;
+    wire
+}
+
+/// Answers the next check that a producer gets.
+async fn answer_check(wire: &mut Wire, resolution: &str) -> Response {
+    let check = wire.request(RequestCode::CHECK_TRANSACTION_STATE).await;
+    let mut fields = Vec::from_iter(check.iter().map(|(key, value)| (key.as_str(), value.as_str())));
+    fields.extend([
+        ("producerGroup", "P"),
+        ("commitOrRollback", resolution),
+        ("fromTransactionCheck", "true"),
+    ]);
+    wire.call(RequestCode::END_TRANSACTION, &fields, b"").await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn checks_go_to_the_sender_although_another_application_shares_its_group() {
+    let dir = tempfile::tempdir().unwrap();
+    let broker =
+        Running::start(dir.path(), &[("transactionTimeOut", "1"), ("transactionCheckInterval", "50")]).await;
+    let mut mail = producer_of(&broker, "mail", "mail").await;
+    let mut pay = producer_of(&broker, "pay", "pay").await;
+
+    half_offsets(&pay.put("pay", "paid", HALF).await);
+    for resolution in ["0", "0", "0", "8"] {
+        answer_check(&mut pay, resolution).await;
+    }
+    mail.send(RequestCode::GET_MAX_OFFSET, &[("topic", "pay"), ("queueId", "0")], b"").await;
+    assert!(
+        matches!(mail.next().await, Some(Incoming::Response(max)) if max.field("offset") == "2"),
+        "no check came first"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn another_application_cannot_roll_back_the_transaction_of_a_sender_that_has_crashed() {
+    let dir = tempfile::tempdir().unwrap();
+    let broker =
+        Running::start(dir.path(), &[("transactionTimeOut", "1"), ("transactionCheckInterval", "200")]).await;
+    let mut mail = producer_of(&broker, "mail", "mail").await;
+    half_offsets(&broker.connect().await.put("pay", "paid", HALF).await);
+
+    let rejected = answer_check(&mut mail, "12").await;
+    assert!(rejected.remark.contains("give each its own"), "{rejected:?}");
+
+    let mut restarted = broker.connect().await;
+    restarted.call(RequestCode::HEART_BEAT, &[], PRODUCER).await;
+    answer_check(&mut restarted, "8").await;
+    assert_eq!(restarted.pull("pay", "0", "*", "20000").await.messages(), [(0, "paid".to_owned())]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_first_producer_at_a_new_master_cannot_roll_back_the_transactions_of_others() {
+    let dir = tempfile::tempdir().unwrap();
+    let settings = [("transactionTimeOut", "1"), ("transactionCheckInterval", "600000")];
+    let broker = Running::start(dir.path(), &settings).await;
+    half_offsets(&broker.connect().await.put("pay", "paid", HALF).await);
+    broker.stop().await;
+
+    let broker = Running::start(dir.path(), &settings).await;
+    let mut first = broker.connect().await;
+    first.call(RequestCode::HEART_BEAT, &[], PRODUCER).await;
+    let rejected = answer_check(&mut first, "12").await;
+    assert!(rejected.remark.contains("another check follows"), "{rejected:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_first_check_does_not_wait_for_the_interval() {
+    let dir = tempfile::tempdir().unwrap();
+    let broker =
+        Running::start(dir.path(), &[("transactionTimeOut", "1"), ("transactionCheckInterval", "600000")])
+            .await;
+    let mut wire = producer_of(&broker, "c", "T").await;
+    half_offsets(&wire.put("T", "paid", HALF).await);
+    assert_eq!(answer_check(&mut wire, "8").await.code, ResponseCode::SUCCESS);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_delayed_transactional_message_comes_at_the_later_of_its_commit_and_its_time() {
+    let dir = tempfile::tempdir().unwrap();
+    let settings = [("messageDelayLevel", "1h")];
+    let broker = Running::start(dir.path(), &settings).await;
+    let mut wire = broker.connect().await;
+    let due_ms = broker::base::clock::now_ms() + 1500;
+    let soon = format!("TIMER_DELIVER_MS\u{1}{due_ms}");
+    for (body, delay, resolution) in [
+        ("soon", soon.as_str(), "8"),
+        ("rolled back", &soon, "12"),
+        ("in an hour", "TIMER_DELAY_SEC\u{1}3600", "8"),
+        ("by level", "DELAY\u{1}1", "8"),
+    ] {
+        let half = half_offsets(&wire.put("T", body, &format!("{HALF}{delay}\u{2}")).await);
+        assert_eq!(
+            end(&mut wire, half.each_ref().map(String::as_str), resolution).await.code,
+            ResponseCode::SUCCESS
+        );
+    }
+    let late = half_offsets(&wire.put("T", "committed late", &format!("{HALF}{soon}\u{2}")).await);
+    let too_long = wire.put("T", "x", &format!("{HALF}TIMER_DELAY_SEC\u{1}999999999999\u{2}")).await;
+    assert_eq!(too_long.code, ResponseCode::MESSAGE_ILLEGAL);
+
+    broker.stop().await;
+    let broker = Running::start(dir.path(), &settings).await;
+    let mut wire = broker.connect().await;
+    assert_eq!(wire.pull("T", "0", "*", "20000").await.messages(), [(0, "soon".to_owned())]);
+    assert!(broker::base::clock::now_ms() >= due_ms);
+    assert_eq!(open(&mut wire, &[("maxNum", "10")]).await.halves.len(), 1);
+
+    end(&mut wire, late.each_ref().map(String::as_str), "8").await;
+    assert_eq!(wire.pull("T", "1", "*", "20000").await.messages(), [(1, "committed late".to_owned())]);
+}

@@ -16,9 +16,9 @@ use protocol::frame::ExtWriter;
 use protocol::json::JsonBody;
 use protocol::reasons::NotDurable;
 use protocol::requests::{
-    CreateTopic, EncodeExt, NoFields, OffsetReply, PullMessage, PullMessageReply, QueryConsumerOffset,
-    QueueBound, SearchOffset, SendMessage, SendMessageReply, StoreDeadLetters, TopicName,
-    UpdateConsumerOffset,
+    CreateTopic, CreateTopics, EncodeExt, NoFields, OffsetReply, PullMessage, PullMessageReply,
+    QueryConsumerOffset, QueueBound, SearchOffset, SendMessage, SendMessageReply, StoreDeadLetters,
+    TopicName, UpdateConsumerOffset,
 };
 use remoting::Client;
 
@@ -255,14 +255,24 @@ pub async fn create_group(client: &Client, group: &SubscriptionGroupConfig) -> R
     call_ok(client, RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, &NoFields, &group.encode()).await
 }
 
+/// What a lower queue count does to queues that still store messages.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum UsedQueues {
+    Keep,
+    /// The caller knows that they are consumed, or has been told to give them up.
+    Remove,
+}
+
 /// Creates or changes several topics; their attributes are changes, `+key` or `-key`.
 pub async fn create_topics(
     client: &Client,
     topics: Vec<TopicConfig>,
+    used_queues: UsedQueues,
     timeout: Duration,
 ) -> Result<(), RequestError> {
     let call = Call { client, code: RequestCode::UPDATE_AND_CREATE_TOPIC_LIST, timeout };
-    call.send_checked(&NoFields, &CreateTopicList { topic_config_list: topics }.encode()).await.map(drop)
+    let fields = CreateTopics { removes_used_queues: used_queues == UsedQueues::Remove };
+    call.send_checked(&fields, &CreateTopicList { topic_config_list: topics }.encode()).await.map(drop)
 }
 
 /// Creates or changes several consumer groups.

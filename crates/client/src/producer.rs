@@ -323,6 +323,9 @@ impl Producer {
             Err(RouteError::NoTopic(_)) => {
                 let template = match self.routes.get(AUTO_CREATE_TOPIC).await {
                     Err(RouteError::NoTopic(_)) => return Err(RouteError::NoTopic(topic.to_owned())),
+                    Ok(closed) if closed.write.is_empty() => {
+                        return Err(RouteError::NoTopic(topic.to_owned()));
+                    }
                     other => other?,
                 };
                 Ok(Arc::new(Route {

@@ -7,11 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use protocol::bodies::connection::{ConsumerConnection, ProducerTableInfo};
 use protocol::bodies::lite::LiteGroupInfo;
 use protocol::bodies::offsets::DelayOffsetSerializeWrapper;
-use protocol::bodies::stats::{TopicOffset, TopicStatsTable};
+use protocol::bodies::stats::{ConsumeStats, TopicOffset, TopicStatsTable};
 use protocol::bodies::timer::TimerMetrics;
 use protocol::bodies::topic_list::TopicList;
 use protocol::codes::{RequestCode, ResponseCode};
-use protocol::requests::{ConsumerGroup, GetLiteGroupInfo, NoFields, TopicName};
+use protocol::requests::{ConsumerGroup, GetConsumeStats, GetLiteGroupInfo, NoFields, TopicName};
 use remoting::Client;
 
 use crate::broker::body;
@@ -79,6 +79,22 @@ pub async fn unread_lite_messages(client: &Client, group: &str) -> Result<u64, R
     let header = GetLiteGroupInfo { group: group.to_owned(), lite_topic: None, top_k: 1 };
     let info: LiteGroupInfo = body(client, RequestCode::GET_LITE_GROUP_INFO, &header).await?;
     Ok(info.unread_count.max(info.total_lag_count).max(0) as u64)
+}
+
+/// Returns the revision of a topic's first move of keys whose old queues on this broker a group has yet to consume.
+pub async fn first_unread_move(
+    client: &Client,
+    group: &str,
+    topic: &str,
+) -> Result<Option<u32>, RequestError> {
+    let header = GetConsumeStats {
+        consumer_group: group.into(),
+        topic: Some(topic.into()),
+        topic_list: None,
+        skip_timestamps: true,
+    };
+    let stats: ConsumeStats = body(client, RequestCode::GET_CONSUME_STATS, &header).await?;
+    Ok(stats.unread_moves.get(topic).copied())
 }
 
 #[cfg(test)]

@@ -361,7 +361,7 @@ impl MasterState {
             }
         }
         if !topics.is_empty() {
-            broker::create_topics(client, topics, BATCH_TIMEOUT).await?;
+            broker::create_topics(client, topics, broker::UsedQueues::Remove, BATCH_TIMEOUT).await?;
         }
         if !groups.is_empty() {
             broker::create_groups(client, groups, BATCH_TIMEOUT).await?;

@@ -146,6 +146,7 @@ pub(crate) async fn take_snapshot(
             .await?;
     for (config, stats) in counted.iter().zip(stats) {
         snapshot.kept_for_first_group.extend(stats.awaits_first_group.then(|| config.topic_name.clone()));
+        snapshot.subscribers.insert(config.topic_name.clone(), stats.subscriber_offsets.clone());
         let queues = &stats.into_queues();
         snapshot.topics.insert(config.topic_name.clone(), topic(config, queues));
         snapshot.last_stored_ms.insert(config.topic_name.clone(), first_readers::last_stored_ms(queues));

@@ -26,6 +26,8 @@ pub const TIMER_TOPIC: &str = "rmq_sys_wheel_timer";
 pub const METADATA_TOPIC: &str = "rmq_sys_gantry_metadata";
 /// The group under which a Gantry slave records how far it has applied [`METADATA_TOPIC`].
 pub const METADATA_GROUP: &str = "CID_RMQ_SYS_GANTRY_METADATA";
+/// Under this group, a broker stores what matters when a topic's keys move.
+pub const ORDER_GROUP: &str = "CID_RMQ_SYS_GANTRY_ORDER";
 /// Checkpoint records of a Gantry master's progress with scheduled messages. Not accessible to clients.
 pub const PROGRESS_TOPIC: &str = "rmq_sys_gantry_progress";
 /// Pointers to the messages of lite topics, with one queue per lite topic. Not accessible to clients.

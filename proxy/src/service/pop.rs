@@ -219,12 +219,13 @@ impl Pop {
             max_body_bytes: Some(max_bytes as i64),
         };
         let max_messages = self.max_messages.to_string();
+        let sender = [("clientId", &*call.client_id)];
         let lite = [("clientId", &*call.client_id), ("maxMsgNum", &max_messages)];
         let request = match self.group.lite_parent() {
             Some(_) => {
                 Request { extra_fields: &lite, ..Request::new(RequestCode::POP_LITE_MESSAGE, &fields) }
             }
-            None => Request::new(RequestCode::POP_MESSAGE, &fields),
+            None => Request { extra_fields: &sender, ..Request::new(RequestCode::POP_MESSAGE, &fields) },
         };
         // Wait beyond the client's deadline, so that late messages can be released.
         call.cluster()

@@ -115,13 +115,7 @@ fn consumer(subscription: &Subscription) -> Result<ConsumerData> {
         consumer.subscription_data_set.push(SubscriptionData {
             topic: names::topic(&entry.topic)?.to_owned(),
             expression_type: filter.kind.to_owned(),
-            // Only admin tools read this; each receive carries its own filter.
-            sub_string: filter
-                .expression
-                .chars()
-                .map(|c| if c.is_control() { ' ' } else { c })
-                .take(512)
-                .collect(),
+            sub_string: filter.expression,
             sub_version: now_ms(),
             ..SubscriptionData::default()
         });

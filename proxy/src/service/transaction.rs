@@ -43,9 +43,9 @@ pub async fn end(call: &Call, request: EndTransactionRequest) -> Result<EndTrans
         commit_or_rollback,
         msg_id: Some(message_id.into()),
         transaction_id: Some(message_id.into()),
+        from_check: request.source() == TransactionSource::SourceServerCheck,
     };
-    let from_check = (request.source() == TransactionSource::SourceServerCheck).to_string();
-    let mut extra = vec![("topic", topic), ("fromTransactionCheck", &from_check)];
+    let mut extra = vec![("topic", topic)];
     // The id may point at another topic's half message, from a producer group named like this topic. Only the broker
     // can check that.
     let user = call.account.as_ref().map(|user| format!("{}@{}", user.name, call.connection.origin.source));

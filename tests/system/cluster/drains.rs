@@ -217,8 +217,8 @@ fn new_group_copies_only_missing_topics_and_consumer_groups() {
     let topic = [
         ("topic", TOPIC),
         ("defaultTopic", "TBW102"),
-        ("readQueueNums", "3"),
-        ("writeQueueNums", "5"),
+        ("readQueueNums", "5"),
+        ("writeQueueNums", "3"),
         ("perm", "4"),
         ("topicFilterType", "SINGLE_TAG"),
         ("topicSysFlag", "0"),
@@ -249,8 +249,8 @@ fn new_group_copies_only_missing_topics_and_consumer_groups() {
         TopicConfig::decode(&get(RequestCode::GET_TOPIC_CONFIG, &[("topic", TOPIC)])).expect("a topic");
     let expected = TopicConfig {
         topic_name: TOPIC.to_owned(),
-        read_queue_nums: 3,
-        write_queue_nums: 5,
+        read_queue_nums: 5,
+        write_queue_nums: 3,
         perm: 4,
         order: true,
         attributes: BTreeMap::from([("message.type".to_owned(), "FIFO".to_owned())]),

@@ -374,3 +374,93 @@ fn a_pause_ends_suspended_pulls_and_expires_without_the_operator() {
     assert_eq!([pause(30_001), pause(100)], [ResponseCode::INVALID_PARAMETER, ResponseCode::SUCCESS]);
     until("the pause to end", || send_to(&cluster, 0, 2) == ResponseCode::SUCCESS);
 }
+
+#[test]
+fn a_group_that_is_reset_to_before_a_move_reads_the_old_queue_first() {
+    let mut cluster =
+        Cluster::from_manifest(&with_topic(2, "ordered: true, placement: { type: Groups, groups: [0] }"));
+    until_listed(&cluster, "g0:4");
+    assert_eq!(send_to(&cluster, 0, 3), ResponseCode::SUCCESS);
+    commit(&mut master(&cluster, 0), "billing", TOPIC, 3, 1).unwrap();
+    cluster.edit(&with_topic(2, "ordered: true, placement: { type: Groups, groups: [0, 1] }"));
+    until_listed(&cluster, "g0:2;g1:2");
+    until("the new queue to open", || send_to(&cluster, 1, 1) == ResponseCode::SUCCESS);
+
+    let [mut old, mut new] = [0, 1].map(|group| master(&cluster, group));
+    commit(&mut old, "billing", TOPIC, 3, 0).unwrap();
+    let queue = serde_json::json!({ "topic": TOPIC, "brokerName": "mq-broker-1", "queueId": 1 });
+    let lock = serde_json::json!({ "consumerGroup": "billing", "clientId": "app", "mqSet": [queue] });
+    succeed(&mut new, RequestCode::LOCK_BATCH_MQ, &[], lock.to_string().as_bytes());
+
+    let mut read = |group| pull(&mut new, group, TOPIC, 1, 0, 10_000).unwrap().code;
+    assert_eq!([(); 3].map(|()| read("billing")), [ResponseCode::PULL_NOT_FOUND; 3]);
+    assert_eq!(read("concurrent"), ResponseCode::SUCCESS);
+
+    commit(&mut old, "billing", TOPIC, 3, 1).unwrap();
+    until("the new queue to be served", || read("billing") == ResponseCode::SUCCESS);
+}
+
+#[test]
+fn a_move_waits_for_the_delayed_messages_of_its_keys() {
+    let mut cluster = Cluster::from_manifest(&with_topic(2, "ordered: true"));
+    until_listed(&cluster, "g0:4;g1:4");
+    put(&mut master(&cluster, 1), TOPIC, 0, "__SHARDINGKEY\u{1}k\u{2}TIMER_DELAY_SEC\u{1}3600\u{2}").unwrap();
+
+    cluster.edit(&with_topic(1, "ordered: true"));
+    until_printed(&cluster, "its delayed messages must become due");
+    assert_eq!(list(&cluster), "g0:4;g1:4");
+}
+
+#[test]
+fn a_drain_waits_for_a_jms_subscriber_that_lags() {
+    let manifest = |groups| with_topic(groups, "ordered: false");
+    let mut cluster = Cluster::from_manifest(&manifest(2));
+    until("the topic to be on both broker groups", || route(&cluster).queue_datas.len() == 2);
+    let mut leaving = master(&cluster, 1);
+    assert_eq!(send_to(&cluster, 1, 0), ResponseCode::SUCCESS);
+    commit(&mut leaving, "billing", TOPIC, 0, 1).unwrap();
+
+    let mut subscribe_at = |offset| {
+        let fields = [
+            ("consumerGroup", "TOOLS_CONSUMER"),
+            ("topic", TOPIC),
+            ("queueId", "0"),
+            ("queueOffset", offset),
+            ("maxMsgNums", "1"),
+            ("sysFlag", "4"),
+            ("commitOffset", "0"),
+            ("suspendTimeoutMillis", "0"),
+            ("subVersion", "0"),
+            ("subscriber", "7"),
+        ];
+        leaving.call(RequestCode::PULL_MESSAGE, &Fields(&fields), b"").unwrap();
+    };
+    subscribe_at("0");
+    cluster.edit(&manifest(1));
+    until("the drain to name the subscriber", || {
+        subscribe_at("0");
+        cluster.latest().unwrap_or_default().to_string().contains("JMS subscribers on orders: 1")
+    });
+
+    subscribe_at("1");
+    until("the broker group to leave", || route(&cluster).broker_datas.len() == 1);
+}
+
+#[test]
+fn a_producer_that_starts_before_its_topic_gets_the_queues_that_it_will_have() {
+    let writable_template = |cluster: &Cluster| {
+        let mut names = Connection::connect(&cluster.name_server(0)).unwrap();
+        let response = succeed(&mut names, RequestCode::GET_ROUTEINFO_BY_TOPIC, &[("topic", "TBW102")], b"");
+        let queues = TopicRouteData::decode(&response.body).unwrap().queue_datas;
+        Vec::from_iter(queues.iter().map(|queues| queues.perm & 2 != 0))
+    };
+    let manifest = |creates| format!("{}    autoCreateTopics: {creates}\n", cluster(2));
+    let mut cluster = Cluster::from_manifest(&manifest(false));
+    until("a template without write queues", || writable_template(&cluster) == [false; 2]);
+
+    cluster.edit(&manifest(true));
+    until("a template with write queues", || writable_template(&cluster) == [true; 2]);
+    assert_eq!(send_to(&cluster, 0, 0), ResponseCode::SUCCESS);
+    until("the topic to be on both broker groups", || route(&cluster).queue_datas.len() == 2);
+    until("its list to have both", || list(&cluster).matches(';').count() == 1);
+}

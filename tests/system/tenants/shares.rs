@@ -45,9 +45,7 @@ fn registrations_are_shared_renewed_at_the_limit_and_released_on_close() {
     let (broker, mut users) = start(&[SMALL_MEMORY]);
     let join = |user: &mut User, number| {
         let group = format!("{}{number}", user.name);
-        let joined = is_within(SMALL_MEMORY.0, &user.join(&group, &"t".repeat(100_000), 2));
-        // The group retains the newer subscription, so this frees nothing.
-        joined && user.join(&group, "*", 1).code == OK
+        is_within(SMALL_MEMORY.0, &user.join(&group, &"t".repeat(100_000), 2))
     };
     assert_eq!(share(&mut users, join), 8);
     let mut second = User::connect(&broker.server, "ann");

@@ -2,6 +2,7 @@
 //! closes or its heartbeats stop. Consumers are notified of changes in their group. See "Heartbeats" in
 //! docs/internals/protocol.md.
 
+pub mod filters;
 mod notifications;
 mod presence;
 mod proxied;
@@ -23,6 +24,7 @@ use protocol::header::{Header, language_name};
 use protocol::json::JsonBody;
 use remoting::{Mailbox, Peer};
 
+use self::filters::{GroupFilters, Lingering, OwnFilter};
 use crate::base::budget::{Budget, Reservation};
 use crate::base::error::ResponseError;
 
@@ -61,21 +63,23 @@ struct Inner {
     /// Consumer and producer groups of each connection.
     of_connection: HashMap<u64, (HashSet<String>, HashSet<String>)>,
     postponed: notifications::Postponed,
+    lingering: Lingering,
 }
 
-/// A consumer group as described by the latest heartbeat of any member.
+/// A consumer group. Its type, model and start are those in the latest heartbeat of any member.
 struct Consumers {
     consume_type: ConsumeType,
     message_model: MessageModel,
     from_where: ConsumeFromWhere,
-    subscriptions: BTreeMap<String, SubscriptionData>,
+    filters: GroupFilters,
+    /// The first heartbeat, or else the last one of a member that is no pull consumer.
+    pulling_since: Instant,
     members: Members,
     /// Built on demand, once for all members. `None` after they have changed.
     list: Option<Arc<ConsumerList>>,
     /// The members get no further notification before this time.
     paused_until: Option<Instant>,
-    /// Covers the group and its subscriptions.
-    reservation: Reservation,
+    _reservation: Reservation,
 }
 
 /// The clients among which a group's queues are rebalanced.
@@ -92,15 +96,24 @@ type Members = HashMap<u64, Box<Member>>;
 
 /// Result of sending a request to a producer group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum SendOutcome {
-    /// The request was queued for a member.
-    Sent,
-    /// The send queues of all members are full.
+pub enum SendOutcome<R> {
+    /// The request was queued for a member of this rank.
+    Sent(R),
+    /// The send queues of the members of the first rank are full.
     Busy,
     /// The group has no connected members.
     NoMembers,
     /// No member is authorized to receive the request.
     Forbidden,
+}
+
+/// A member of a producer group.
+#[derive(Clone, Copy)]
+pub struct Producer<'a> {
+    /// Id of its connection, or of its proxy's.
+    pub connection: u64,
+    pub addr: &'a str,
+    pub client_id: &'a str,
 }
 
 struct Member {
@@ -112,8 +125,11 @@ struct Member {
     version: i32,
     mailbox: Arc<Mailbox>,
     last_seen: Instant,
-    /// The topics in this consumer's own last heartbeat.
-    topics: Vec<String>,
+    /// A consumer's own subscriptions, sorted by topic.
+    filters: Vec<OwnFilter>,
+    is_broadcasting: bool,
+    /// Its first heartbeat on this connection.
+    joined: Instant,
     reservation: Reservation,
 }
 
@@ -160,8 +176,10 @@ impl Clients {
             language: language_name(header.language),
             version: header.version,
             mailbox: peer.mailbox.clone(),
+            joined: now,
             last_seen: now,
-            topics: Vec::new(),
+            filters: Vec::new(),
+            is_broadcasting: false,
             reservation: Reservation::default(),
         };
 
@@ -207,12 +225,15 @@ impl Clients {
     /// Removes the clients of a closed connection.
     pub fn closed(&self, connection: u64, notify: impl Fn(&str) -> bool) {
         self.on_proxy_closed(connection);
-        self.inner.lock().remove(connection, notify);
+        self.inner.lock().on_closed(connection, notify);
     }
 
     /// Removes clients whose last heartbeat is older than `after`, and closes their connections.
     pub fn expire(&self, now: Instant, after: Duration, notify: impl Fn(&str) -> bool) {
-        let inner = self.inner.lock();
+        self.proxied.lock().consumers.expire_filters(now);
+        let mut inner = self.inner.lock();
+        inner.expire_filters(now);
+
         let silent = |m: &Member| now.duration_since(m.last_seen) > after;
         let mut expired: Vec<(u64, Arc<Mailbox>)> = Vec::new();
         let consumers = inner.consumers.values().flat_map(|c| &c.members);
@@ -272,16 +293,35 @@ impl Clients {
         Some(self.inner.lock().consumers.get(group)?.members.get(&connection)?.client_id.clone())
     }
 
-    /// Returns a group's subscription to a topic: `None` if no member is connected, `Some(None)` if the group does not
-    /// subscribe to the topic.
+    /// Returns a group's newest subscription to a topic: `None` if no member is connected, `Some(None)` if none
+    /// subscribes to the topic.
     pub fn subscription(&self, group: &str, topic: &str) -> Option<Option<SubscriptionData>> {
-        self.inner.lock().consumers.get(group).map(|c| c.subscriptions.get(topic).cloned())
+        self.inner.lock().consumers.get(group).map(|c| c.filters.newest(topic).cloned())
     }
 
     /// Returns whether a group of remoting push consumers in clustering mode subscribes to a topic.
     pub fn has_push_subscription(&self, group: &str, topic: &str) -> bool {
         let inner = self.inner.lock();
-        inner.consumers.get(group).is_some_and(|c| c.is_pushed() && c.subscriptions.contains_key(topic))
+        inner.consumers.get(group).is_some_and(|c| c.is_pushed() && c.filters.newest(topic).is_some())
+    }
+
+    /// Returns since when a connection has had a broadcasting consumer of a topic.
+    pub fn broadcasting_since(&self, connection: u64, topic: &str) -> Option<Instant> {
+        let inner = self.inner.lock();
+        let (groups, _) = inner.of_connection.get(&connection)?;
+        let members = groups.iter().filter_map(|group| inner.consumers.get(group)?.members.get(&connection));
+        members
+            .filter(|member| member.is_broadcasting && member.filter(topic).is_some())
+            .map(|member| member.joined)
+            .min()
+    }
+
+    /// Returns since when a connected group has had only pull consumers in clustering mode.
+    pub fn only_pulling_since(&self, group: &str) -> Option<Instant> {
+        self.with_all(|[direct, proxied]| {
+            let consumers = direct.consumers.get(group).filter(|_| !proxied.consumers.contains_key(group))?;
+            (consumers.message_model == MessageModel::Clustering).then_some(consumers.pulling_since)
+        })
     }
 
     /// Returns where the consumers of a connected group ask to start, unless they broadcast.
@@ -323,7 +363,8 @@ impl Clients {
                 subscription_table: proxied
                     .iter()
                     .chain(&direct)
-                    .flat_map(|c| c.subscriptions.clone())
+                    .flat_map(|c| c.filters.all())
+                    .map(|filter| (filter.data.topic.clone(), filter.data.clone()))
                     .collect(),
             })
         })
@@ -361,27 +402,28 @@ impl Clients {
         ProducerTableInfo { data: groups.collect() }
     }
 
-    /// Sends a request to one member of a producer group. Members are chosen round-robin by `turn`, skipping those with
-    /// a full send queue. Only connections that pass `is_allowed` are considered.
-    pub fn send_to_producer(
+    /// Sends a request to one of a producer group's members with the lowest `rank`, which is `None` for one that may not
+    /// receive it. They are chosen round-robin by `turn`, skipping those with a full send queue.
+    pub fn send_to_producer<R: Ord + Copy>(
         &self,
         group: &str,
         turn: usize,
-        is_allowed: impl Fn(u64) -> bool,
+        rank: impl Fn(Producer<'_>) -> Option<R>,
         encode: impl Fn(&mut Vec<u8>),
-    ) -> SendOutcome {
+    ) -> SendOutcome<R> {
         let inner = self.inner.lock();
-        let Some(members) = inner.producers.get(group).filter(|members| !members.is_empty()) else {
-            return SendOutcome::NoMembers;
-        };
-        let members: Vec<_> = members.values().filter(|member| is_allowed(member.peer)).collect();
-        if members.is_empty() {
-            return SendOutcome::Forbidden;
-        }
+        let Some(members) = inner.producers.get(group) else { return SendOutcome::NoMembers };
+        let mut ranked = Vec::from_iter(members.values().filter_map(|member| {
+            let producer =
+                Producer { connection: member.peer, addr: &member.addr, client_id: &member.client_id };
+            Some((rank(producer)?, member))
+        }));
+        let Some(first) = ranked.iter().map(|(rank, _)| *rank).min() else { return SendOutcome::Forbidden };
 
-        let mut from_turn = members.iter().cycle().skip(turn % members.len()).take(members.len());
-        if from_turn.any(|member| member.mailbox.send(&encode)) {
-            SendOutcome::Sent
+        ranked.retain(|(rank, _)| *rank == first);
+        let mut from_turn = ranked.iter().cycle().skip(turn % ranked.len()).take(ranked.len());
+        if from_turn.any(|(_, member)| member.mailbox.send(&encode)) {
+            SendOutcome::Sent(first)
         } else {
             SendOutcome::Busy
         }
@@ -411,7 +453,7 @@ impl Clients {
         self.with_all(|all| {
             let members =
                 all.iter().filter_map(|table| table.consumers.get(group)).flat_map(|c| c.members.values());
-            let subscribers = members.filter(|member| member.topics.iter().any(|own| own == topic));
+            let subscribers = members.filter(|member| member.filter(topic).is_some());
             subscribers.map(|member| &member.client_id).collect::<HashSet<_>>().len()
         })
     }
@@ -421,7 +463,7 @@ impl Clients {
         self.with_all(|all| {
             let mut members =
                 all.iter().filter_map(|table| table.consumers.get(group)).flat_map(|c| c.members.values());
-            members.any(|member| member.topics.iter().any(|own| own == topic))
+            members.any(|member| member.filter(topic).is_some())
         })
     }
 
@@ -438,7 +480,7 @@ impl Clients {
     pub fn groups_subscribing(&self, topic: &str) -> Vec<String> {
         let mut groups: Vec<_> = self.with_all(|all| {
             let groups = all.iter().flat_map(|table| &table.consumers);
-            groups.filter(|(_, c)| c.subscriptions.contains_key(topic)).map(|(g, _)| g.clone()).collect()
+            groups.filter(|(_, c)| c.filters.newest(topic).is_some()).map(|(g, _)| g.clone()).collect()
         });
         groups.sort();
         groups.dedup();
@@ -448,8 +490,8 @@ impl Clients {
     /// Returns how many subscriptions of connected groups are of a type: `TAG` or `SQL92`.
     pub fn subscriptions_of_type(&self, expression_type: &str) -> usize {
         let inner = self.inner.lock();
-        let subscriptions = inner.consumers.values().flat_map(|group| group.subscriptions.values());
-        subscriptions.filter(|subscription| subscription.expression_type == expression_type).count()
+        let subscriptions = inner.consumers.values().flat_map(|group| group.filters.all());
+        subscriptions.filter(|filter| filter.data.expression_type == expression_type).count()
     }
 
     /// Returns how many (producers, consumers) are connected.
@@ -490,6 +532,13 @@ impl Inner {
         }
     }
 
+    /// Removes the clients of a connection, which may come back.
+    fn on_closed(&mut self, connection: u64, notify: impl Fn(&str) -> bool) {
+        let groups = self.of_connection.get(&connection).map(|(consumers, _)| consumers.clone());
+        groups.iter().flatten().for_each(|group| self.on_disconnected(group, connection, Instant::now()));
+        self.remove(connection, notify);
+    }
+
     fn remove(&mut self, connection: u64, notify: impl Fn(&str) -> bool) {
         let Some((consumers, producers)) = self.of_connection.remove(&connection) else { return };
         producers.iter().for_each(|g| self.remove_producer(g, connection));
@@ -511,9 +560,8 @@ impl Inner {
 
     fn remove_consumer(&mut self, group: &str, connection: u64, notify: &impl Fn(&str) -> bool) {
         let Some(c) = self.consumers.get_mut(group) else { return };
-        if c.members.remove(&connection).is_none() {
-            return;
-        }
+        let Some(member) = c.members.remove(&connection) else { return };
+        c.filters.replace(&member.filters, &[]);
         c.list = None;
 
         let should_notify = c.message_model == MessageModel::Clustering && notify(group);
@@ -537,27 +585,6 @@ impl Consumers {
 
     fn is_pushed(&self) -> bool {
         self.consume_type == ConsumeType::ConsumePassively && self.message_model == MessageModel::Clustering
-    }
-
-    /// Applies the subscriptions that a member sent. Returns whether anything changed.
-    fn update(&mut self, sent: &[SubscriptionData]) -> bool {
-        let mut changed = false;
-        for new in sent {
-            match self.subscriptions.get(&new.topic) {
-                Some(old) if old.sub_version >= new.sub_version => {}
-                old => {
-                    changed |= old.is_none_or(|old| {
-                        old.sub_string != new.sub_string || old.expression_type != new.expression_type
-                    });
-                    self.subscriptions.insert(new.topic.clone(), new.clone());
-                }
-            }
-        }
-
-        let before = self.subscriptions.len();
-        let wanted: HashSet<&str> = sent.iter().map(|s| s.topic.as_str()).collect();
-        self.subscriptions.retain(|topic, _| wanted.contains(topic.as_str()));
-        changed || self.subscriptions.len() != before
     }
 }
 
@@ -604,6 +631,10 @@ mod tests {
         assert_eq!(clients.consumer_ids("G"), ["a", "b"]);
         assert!(beat(&clients, &b, "b", &[("T", "A || B")], now));
         assert_eq!(clients.subscription("G", "T").unwrap().unwrap().sub_string, "A || B");
+        assert!(
+            !beat(&clients, &a, "a", &[("T", "*")], now),
+            "members that differ do not replace each other's filter"
+        );
         assert_eq!(clients.subscription("G", "U"), Some(None));
         assert_eq!(clients.subscription("H", "U"), None);
         clients.closed(1, |_| true);

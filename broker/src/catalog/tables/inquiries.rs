@@ -45,6 +45,8 @@ pub struct Inquiry {
 pub struct Report {
     pub subscriptions: Vec<SubscriptionData>,
     pub is_broadcasting: bool,
+    /// Its `maxReconsumeTimes`, if the application has set that.
+    pub retry_limit: Option<i32>,
     pub _memory: Reservation,
 }
 

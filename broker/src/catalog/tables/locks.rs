@@ -13,6 +13,8 @@ use crate::base::budget::{Reservation, shrink};
 
 /// Time after which a lock expires unless it is renewed.
 pub const EXPIRY: Duration = Duration::from_secs(60);
+/// Likewise, if its holder is no longer connected. Clients begin no message 30 s after their last renewal.
+pub const DEPARTED_EXPIRY: Duration = Duration::from_secs(35);
 /// Approximate memory of a lock without its strings.
 const LOCK_BYTES: usize = 384;
 
@@ -35,24 +37,27 @@ struct Holder {
 }
 
 impl QueueLocks {
-    /// Acquires or renews locks regardless of any limit, and returns the requested queues that the client now holds.
+    /// Records locks that a master has granted, even if another client seems to hold them.
+    pub fn assign(
+        &self,
+        group: &str,
+        client: &str,
+        queues: impl Iterator<Item = MessageQueue>,
+        now: Instant,
+    ) {
+        self.lock(group, client, queues, now, |_, _| true, |_, _| true);
+    }
+
+    /// Acquires or renews locks, and returns the requested queues that the client now holds. Skips a queue unless
+    /// `resize` can set its reservation to the given bytes. `may_take` is asked about each lock of another client that
+    /// has not expired, with its holder and last renewal.
     pub fn lock(
         &self,
         group: &str,
         client: &str,
         queues: impl Iterator<Item = MessageQueue>,
         now: Instant,
-    ) -> Vec<MessageQueue> {
-        self.lock_within(group, client, queues, now, |_, _| true)
-    }
-
-    /// Like [`QueueLocks::lock`], but skips a queue unless `resize` can set its reservation to the given bytes.
-    pub fn lock_within(
-        &self,
-        group: &str,
-        client: &str,
-        queues: impl Iterator<Item = MessageQueue>,
-        now: Instant,
+        mut may_take: impl FnMut(&str, Instant) -> bool,
         mut resize: impl FnMut(&mut Reservation, usize) -> bool,
     ) -> Vec<MessageQueue> {
         let mut groups = self.groups.lock();
@@ -61,7 +66,13 @@ impl QueueLocks {
         let mut locked = Vec::new();
         for queue in queues {
             let reservation = match held.get_mut(&queue) {
-                Some(h) if h.client != client && now.duration_since(h.since) <= EXPIRY => continue,
+                Some(h)
+                    if h.client != client
+                        && now.duration_since(h.since) <= EXPIRY
+                        && !may_take(&h.client, h.since) =>
+                {
+                    continue;
+                }
                 Some(h) => &mut h.reservation,
                 None => &mut Reservation::default(),
             };
@@ -109,6 +120,20 @@ impl QueueLocks {
         groups.get(group).is_some_and(|held| held.values().any(|h| now.duration_since(h.since) <= EXPIRY))
     }
 
+    /// Returns whether a client of the group has locked a queue, which only orderly consumers do.
+    pub fn is_held(&self, group: &str, queue: &MessageQueue) -> bool {
+        self.groups.lock().get(group).is_some_and(|held| held.contains_key(queue))
+    }
+
+    /// Returns whether any client holds a lock on a queue of the topic.
+    pub fn is_held_on(&self, topic: &str, now: Instant) -> bool {
+        let groups = self.groups.lock();
+        groups
+            .values()
+            .flatten()
+            .any(|(queue, h)| queue.topic == topic && now.duration_since(h.since) <= EXPIRY)
+    }
+
     /// Returns whether every consumer that had a lock before the broker started has had time to renew it.
     pub fn are_all_known(&self, now: Instant) -> bool {
         now.duration_since(self.started_at) >= EXPIRY
@@ -144,23 +169,43 @@ impl QueueLocks {
 mod tests {
     use super::*;
 
+    fn lock(
+        locks: &QueueLocks,
+        group: &str,
+        client: &str,
+        queues: impl Iterator<Item = MessageQueue>,
+        now: Instant,
+    ) -> Vec<MessageQueue> {
+        locks.lock(group, client, queues, now, |_, _| false, |_, _| true)
+    }
+
+    #[test]
+    fn a_replica_follows_a_lock_that_the_master_has_moved_early() {
+        let queue =
+            || std::iter::once(MessageQueue { topic: "T".into(), broker_name: "b".into(), queue_id: 0 });
+        let (locks, start) = (QueueLocks::default(), Instant::now());
+        locks.assign("G", "killed", queue(), start);
+        locks.assign("G", "next", queue(), start + DEPARTED_EXPIRY);
+        assert_eq!(lock(&locks, "G", "third", queue(), start + EXPIRY + Duration::from_secs(1)), []);
+    }
+
     #[test]
     fn lock_is_exclusive_until_released_or_expired() {
         let locks = QueueLocks::default();
         let queue =
             || std::iter::once(MessageQueue { broker_name: "b".into(), queue_id: 0, topic: "T".into() });
         let start = Instant::now();
-        assert_eq!(locks.lock("G", "a", queue(), start).len(), 1);
-        assert_eq!(locks.lock("G", "b", queue(), start).len(), 0);
+        assert_eq!(lock(&locks, "G", "a", queue(), start).len(), 1);
+        assert_eq!(lock(&locks, "G", "b", queue(), start).len(), 0);
         assert!(locks.holds_any("G", start + EXPIRY) && !locks.holds_any("G", start + EXPIRY * 2));
-        assert_eq!(locks.lock("H", "b", queue(), start).len(), 1, "another group has locks of its own");
-        assert_eq!(locks.lock("G", "a", queue(), start + EXPIRY).len(), 1, "renewed");
-        assert_eq!(locks.lock("G", "b", queue(), start + EXPIRY * 2).len(), 0, "60 s from the renewal on");
-        assert_eq!(locks.lock("G", "b", queue(), start + EXPIRY * 2 + Duration::from_millis(1)).len(), 1);
+        assert_eq!(lock(&locks, "H", "b", queue(), start).len(), 1, "another group has locks of its own");
+        assert_eq!(lock(&locks, "G", "a", queue(), start + EXPIRY).len(), 1, "renewed");
+        assert_eq!(lock(&locks, "G", "b", queue(), start + EXPIRY * 2).len(), 0, "60 s from the renewal on");
+        assert_eq!(lock(&locks, "G", "b", queue(), start + EXPIRY * 2 + Duration::from_millis(1)).len(), 1);
         locks.unlock("G", "a", queue());
-        assert_eq!(locks.lock("G", "a", queue(), start + EXPIRY * 2).len(), 0, "only the holder unlocks");
+        assert_eq!(lock(&locks, "G", "a", queue(), start + EXPIRY * 2).len(), 0, "only the holder unlocks");
         locks.unlock("G", "b", queue());
-        assert_eq!(locks.lock("G", "a", queue(), start + EXPIRY * 2).len(), 1);
+        assert_eq!(lock(&locks, "G", "a", queue(), start + EXPIRY * 2).len(), 1);
         locks.expire(start + EXPIRY * 4);
         assert!(locks.groups.lock().is_empty());
     }

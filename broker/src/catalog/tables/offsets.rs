@@ -8,15 +8,18 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::time::Instant;
 
 use parking_lot::Mutex;
 use protocol::bodies::data_version::DataVersion;
+use protocol::bodies::subscriptions::Subscription;
+use protocol::names::is_system_group;
 
 use crate::base::clock::now_ms;
 use crate::base::journal::{Journal, LoadError};
 use crate::base::offsets::{Queues, key};
 use crate::base::share::Share;
-use crate::catalog::tables::resets::Resets;
+use crate::catalog::tables::resets::{Position, Resets};
 use crate::catalog::tables::subscriptions::Subscriptions;
 use crate::catalog::tables::unlogged::Unlogged;
 use table::Table;
@@ -66,6 +69,15 @@ impl Inner {
         }
     }
 
+    fn position(&self, key: &str, queue: i32, own: i64) -> Position {
+        let stored = self.table.get(key).and_then(|queues| queues.get(&queue));
+        Position { own, stored: stored.copied().unwrap_or(own) }
+    }
+
+    fn accepts(&self, key: &str, queue: i32, offset: i64) -> bool {
+        self.resets.is_empty() || self.resets.accepts(key, queue, self.position(key, queue, offset))
+    }
+
     fn changed(&mut self, key: String) {
         self.unlogged.on_change(&key);
         self.dirty.insert(key);
@@ -78,13 +90,16 @@ impl Offsets {
         let (journal, table) = Journal::open::<Queues>(&dir.join("offsets.jsonl"))?;
         let version = DataVersion { counter: 0, state_version: 0, timestamp: now_ms };
         let inner = Inner { table: table.into_iter().collect(), version, ..Inner::default() };
-        Ok(Offsets {
+        let offsets = Offsets {
             subscriptions: Subscriptions::load(dir)?,
             count: inner.table.count.clone(),
             inner: Mutex::new(inner),
             resetting: AtomicBool::new(false),
             journal: Mutex::new(journal),
-        })
+        };
+
+        offsets.resume_resets();
+        Ok(offsets)
     }
 
     /// Returns how many offsets there are, over all groups and queues. Takes no lock.
@@ -111,22 +126,31 @@ impl Offsets {
     pub fn commit(&self, group: &str, topic: &str, queue: i32, offset: i64) {
         let key = key(topic, group);
         let mut inner = self.inner.lock();
-        if inner.resets.accepts(&key, queue, offset) {
+        if inner.accepts(&key, queue, offset) {
             inner.set(key, queue, offset);
         }
     }
 
     /// Returns whether [`Offsets::commit`] would apply this offset.
     pub fn accepts(&self, group: &str, topic: &str, queue: i32, offset: i64) -> bool {
-        !self.is_resetting() || self.inner.lock().resets.accepts(&key(topic, group), queue, offset)
+        !self.is_resetting() || self.inner.lock().accepts(&key(topic, group), queue, offset)
     }
 
     /// Resets a group's offsets, also for running consumers; see [`super::resets`].
     pub fn reset(&self, key: &str, queues: &Queues) {
         let mut inner = self.inner.lock();
         inner.put(key, queues.clone());
-        inner.resets.add(key, queues);
-        self.update_resetting(&inner);
+        inner.resets.add(key, queues.keys().copied(), false);
+        self.on_resets_changed(&inner, key);
+    }
+
+    /// Sets an offset, and moves a running consumer back to it if it is further.
+    pub fn rewind(&self, group: &str, topic: &str, queue: i32, offset: i64) {
+        let key = key(topic, group);
+        let mut inner = self.inner.lock();
+        inner.set(key.clone(), queue, offset);
+        inner.resets.add(&key, [queue], true);
+        self.on_resets_changed(&inner, &key);
     }
 
     /// Moves the running consumers of topics that pass `is_pulled` back to their stored offsets, if they are past them.
@@ -134,8 +158,8 @@ impl Offsets {
         for (key, queues) in self.all().0 {
             if key.rsplit_once('@').is_some_and(|(topic, _)| is_pulled(topic)) {
                 let mut inner = self.inner.lock();
-                inner.resets.add_rewinds(&key, &queues);
-                self.update_resetting(&inner);
+                inner.resets.add(&key, queues.into_keys(), true);
+                self.on_resets_changed(&inner, &key);
             }
         }
     }
@@ -146,15 +170,62 @@ impl Offsets {
             return None;
         }
 
+        let key = key(topic, group);
         let mut inner = self.inner.lock();
-        let target = inner.resets.on_pull(&key(topic, group), queue, offset);
-        self.update_resetting(&inner);
-        target
+        let position = inner.position(&key, queue, offset);
+        if inner.resets.on_pull(&key, queue, position)? {
+            return Some(position.stored);
+        }
+
+        self.on_resets_changed(&inner, &key);
+        None
     }
 
-    /// Returns [`Resets::target`].
+    /// Returns the offset of an administrator's reset that no consumer has picked up.
     pub fn pending_reset(&self, group: &str, topic: &str, queue: i32) -> Option<i64> {
-        self.is_resetting().then(|| self.inner.lock().resets.target(&key(topic, group), queue)).flatten()
+        let is_pending = self.is_resetting() && self.inner.lock().resets.has_reset(&key(topic, group), queue);
+        self.get(group, topic, queue).filter(|_| is_pending)
+    }
+
+    /// Applies the master's subscription, with its pending resets.
+    pub fn put_subscription(&self, key: &str, subscription: Option<Subscription>) {
+        let mut inner = self.inner.lock();
+        inner.resets.follow(key, subscription.as_ref().map_or(&[], |it| &it.pending_resets));
+        self.update_resetting(&inner);
+        self.subscriptions.put(key, subscription);
+    }
+
+    /// Makes the resets in the subscription table take effect, after it was loaded or copied.
+    pub fn resume_resets(&self) {
+        let mut inner = self.inner.lock();
+        for key in inner.resets.keys() {
+            inner.resets.follow(&key, &[]);
+        }
+        for (key, ranges) in self.subscriptions.pending_resets() {
+            inner.resets.follow(&key, &ranges);
+        }
+        self.update_resetting(&inner);
+    }
+
+    /// Ends the old resets of groups without consumers. They would slow down every pull, and make the broker ignore
+    /// the commits of tools.
+    pub fn expire_resets(&self, now: Instant, is_connected: impl Fn(&str) -> bool) {
+        let mut keys = self.inner.lock().resets.old_keys(now);
+        keys.retain(|key| !key.rsplit_once('@').is_some_and(|(_, group)| is_connected(group)));
+
+        for key in keys {
+            let mut inner = self.inner.lock();
+            inner.resets.end(&key, |_| true);
+            self.on_resets_changed(&inner, &key);
+        }
+    }
+
+    /// The subscription table is persisted and replicated before the offsets, so no broker has a reset's offset alone.
+    fn on_resets_changed(&self, inner: &Inner, key: &str) {
+        self.update_resetting(inner);
+        if !key.rsplit_once('@').is_some_and(|(_, group)| is_system_group(group)) {
+            self.subscriptions.set_pending_resets(key, inner.resets.ranges(key));
+        }
     }
 
     fn is_resetting(&self) -> bool {
@@ -206,7 +277,7 @@ impl Offsets {
         let mut inner = self.inner.lock();
         for key in keys(&inner.table) {
             inner.table.remove(&key);
-            inner.resets.forget(&key);
+            inner.resets.end(&key, |_| true);
             inner.changed(key);
         }
         self.update_resetting(&inner);
@@ -215,8 +286,14 @@ impl Offsets {
     /// Applies the master's offsets for a key. Queues that are not listed keep theirs.
     pub fn put(&self, key: &str, queues: Queues) {
         let mut inner = self.inner.lock();
-        inner.resets.on_master_offsets(key, &queues);
-        self.update_resetting(&inner);
+        // A master of release 0.3 lists no resets. It accepts another offset only after the reset has taken effect.
+        let Inner { resets, table, .. } = &mut *inner;
+        let has_moved = |queue| {
+            queues.get(&queue).is_some_and(|new| table.get(key).and_then(|old| old.get(&queue)) != Some(new))
+        };
+        if resets.end_unlisted(key, has_moved) {
+            self.on_resets_changed(&inner, key);
+        }
         inner.put(key, queues);
     }
 
@@ -224,8 +301,9 @@ impl Offsets {
     pub fn remove_key(&self, key: &str) {
         let mut inner = self.inner.lock();
         if inner.table.remove(key).is_some() {
-            inner.resets.forget(key);
-            self.update_resetting(&inner);
+            if inner.resets.end(key, |_| true) {
+                self.on_resets_changed(&inner, key);
+            }
             inner.changed(key.to_owned());
         }
     }
@@ -405,5 +483,45 @@ mod tests {
                 ("T@New".to_owned(), Some(Queues::from([(0, 3)]))),
             ]
         );
+    }
+
+    #[test]
+    fn released_pending_resets_take_effect_while_the_master_lists_them() {
+        let released = include_str!("../../../../tests/released/1.0.0-formats/pending-resets.json");
+        let dir = tempfile::tempdir().unwrap();
+        let offsets = Offsets::load(dir.path(), 0).unwrap();
+        offsets.put("T@G", Queues::from([(0, 20), (1, 5)]));
+        offsets.put_subscription("T@G", Some(serde_json::from_str(released).unwrap()));
+        offsets.put("T@G", (0..4).map(|queue| (queue, 5)).collect());
+
+        let redirects = |offset| [0, 1, 2, 3].map(|queue| offsets.reset_to("G", "T", queue, offset));
+        assert_eq!(redirects(9), [Some(5), Some(5), None, Some(5)]);
+        assert_eq!(redirects(2), [Some(5), Some(5), None, None]);
+
+        offsets.put_subscription("T@G", Some(Subscription::default()));
+        assert_eq!(redirects(9), [None; 4]);
+    }
+
+    #[test]
+    fn a_reset_that_its_master_does_not_list_ends_with_the_next_offset() {
+        let dir = tempfile::tempdir().unwrap();
+        let offsets = Offsets::load(dir.path(), 0).unwrap();
+        offsets.reset("T@G", &Queues::from([(0, 5), (1, 5)]));
+        offsets.put_subscription("T@G", Some(Subscription::default()));
+        offsets.put("T@G", Queues::from([(0, 5), (1, 6)]));
+        assert_eq!([0, 1].map(|queue| offsets.reset_to("G", "T", queue, 9)), [Some(5), None]);
+    }
+
+    #[test]
+    fn only_the_old_resets_of_groups_without_consumers_expire() {
+        let dir = tempfile::tempdir().unwrap();
+        let offsets = Offsets::load(dir.path(), 0).unwrap();
+        ["T@Running", "T@Gone"].iter().for_each(|key| offsets.reset(key, &Queues::from([(0, 5)])));
+
+        for (hours, expected) in [(23, [Some(5), Some(5)]), (25, [Some(5), None])] {
+            let now = Instant::now() + std::time::Duration::from_secs(hours * 3600);
+            offsets.expire_resets(now, |group| group == "Running");
+            assert_eq!(["Running", "Gone"].map(|group| offsets.pending_reset(group, "T", 0)), expected);
+        }
     }
 }

@@ -1,13 +1,19 @@
 //! How far this master has delivered each queue to each pulling consumer group. A pull or a commit beyond that point
 //! shows that the group has passed messages without receiving them here. Kept only in memory.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
 use parking_lot::{Mutex, RwLock};
 use protocol::bodies::read_history::FILTER_REFRESH_MS;
 use store::{Queue, RoleGeneration};
+
+/// Maximum size of `Table::unasked`. An entry normally lasts until the next pull.
+const MAX_UNASKED: usize = 16_384;
+/// A consumer that is still stopped pulls again within this time.
+const STOP_REFRESH_MS: i64 = 35_000;
 
 /// The readers of all consumer groups.
 #[derive(Default)]
@@ -18,6 +24,8 @@ struct Table {
     /// By group and by the queue's uid.
     groups: HashMap<Box<str>, HashMap<u64, Arc<Reader>>>,
     len: usize,
+    /// Each group and queue uid whose first offset a consumer has committed without asking where to start.
+    unasked: HashSet<(Box<str>, u64)>,
 }
 
 /// One consumer group in one queue.
@@ -31,6 +39,7 @@ pub struct Reader {
     pub skipped_to: AtomicU64,
     /// Whether its consumer had unfinished messages at the last offset reset, and was not told to drop them.
     pub has_stale_buffer: AtomicBool,
+    stop: Mutex<Option<Stop>>,
     /// The connection of the latest pull.
     pub connection: AtomicU64,
     pub filter: Mutex<LastFilter>,
@@ -50,6 +59,14 @@ pub struct FilterText<'a> {
     pub expression: &'a str,
 }
 
+impl FilterText<'_> {
+    /// Returns a hash that identifies the filter.
+    pub fn digest(&self) -> u64 {
+        let kind = if self.kind.is_empty() { "TAG" } else { self.kind };
+        BuildHasherDefault::<DefaultHasher>::new().hash_one((kind, self.expression))
+    }
+}
+
 impl LastFilter {
     /// Returns whether the filter must be recorded now.
     pub fn renew(&mut self, filter: FilterText<'_>, now_ms: i64) -> bool {
@@ -63,7 +80,37 @@ impl LastFilter {
     }
 }
 
+/// A message that a consumer had to leave to one with another subscription.
+struct Stop {
+    offset: u64,
+    time_ms: i64,
+    /// Where it may continue, because the messages before have become dead letters.
+    next: Option<u64>,
+}
+
 impl Reader {
+    /// Records that a pull has stopped before a message. Returns where it may continue instead.
+    pub fn on_stop(&self, offset: u64, now_ms: i64) -> Option<u64> {
+        let mut stop = self.stop.lock();
+        let next = stop.as_ref().filter(|stop| stop.offset == offset).and_then(|stop| stop.next);
+        *stop = Some(Stop { offset, time_ms: now_ms, next });
+        next
+    }
+
+    /// Returns the offset of the message before which its consumer waits.
+    pub fn stopped_at(&self, now_ms: i64) -> Option<u64> {
+        let stop = self.stop.lock();
+        let is_current = |stop: &&Stop| stop.next.is_none() && now_ms - stop.time_ms < STOP_REFRESH_MS;
+        stop.as_ref().filter(is_current).map(|stop| stop.offset)
+    }
+
+    /// Lets a consumer that has stopped at `offset` continue at `next`.
+    pub fn release(&self, offset: u64, next: u64) {
+        if let Some(stop) = self.stop.lock().as_mut().filter(|stop| stop.offset == offset) {
+            stop.next = Some(next);
+        }
+    }
+
     /// Returns the first offset that was never delivered.
     pub fn delivered_to(&self) -> u64 {
         self.delivered_to.load(Relaxed)
@@ -107,6 +154,7 @@ impl Readers {
             delivered_to: AtomicU64::new(0),
             skipped_to: AtomicU64::new(0),
             has_stale_buffer: AtomicBool::new(false),
+            stop: Mutex::default(),
             connection: AtomicU64::new(0),
             filter: Mutex::default(),
         });
@@ -118,6 +166,21 @@ impl Readers {
             table.len += 1;
         }
         reader
+    }
+
+    /// Records that a consumer has committed a group's first offset in a queue that it has not read here.
+    pub fn on_unasked_commit(&self, group: &str, queue: &Queue) {
+        let unasked = &mut self.0.write().unasked;
+        if unasked.len() >= MAX_UNASKED {
+            unasked.clear();
+        }
+        unasked.insert((group.into(), queue.uid));
+    }
+
+    /// Forgets [`Readers::on_unasked_commit`], and returns whether it was called.
+    pub fn take_unasked(&self, group: &str, queue: &Queue) -> bool {
+        let is_empty = self.0.read().unasked.is_empty();
+        !is_empty && self.0.write().unasked.remove(&(group.into(), queue.uid))
     }
 
     /// Returns whether a group has a reader in any queue of a topic.
@@ -143,7 +206,7 @@ impl Readers {
 
     /// Keeps those readers of a group that pass `keep`.
     pub fn retain(&self, group: &str, keep: impl Fn(&Arc<Reader>) -> bool) {
-        let Table { groups, len } = &mut *self.0.write();
+        let Table { groups, len, .. } = &mut *self.0.write();
         let Some(readers) = groups.get_mut(group) else { return };
 
         *len -= readers.extract_if(|_, reader| !keep(reader)).count();

@@ -1,4 +1,4 @@
-//! The start time, the read history and the counts of lost messages of each consumer group and topic, in
+//! The start time, the read history, the pending resets and the counts of lost messages of each consumer group and topic, in
 //! `subscriptions.jsonl`. [`crate::messaging::consumption`] decides what they are.
 //!
 //! The table is a part of [`super::offsets::Offsets`], and is persisted, replicated and deleted with the offsets. A
@@ -9,14 +9,15 @@ use std::io;
 use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::Relaxed};
 
 use parking_lot::Mutex;
-use protocol::bodies::read_history::ReadHistory;
+use protocol::bodies::read_history::{Filter, ReadHistory};
 use protocol::bodies::subscriptions::{
-    LossCount, Losses, ResentLetters, StartTime, Subscription, SubscriptionCursor, SubscriptionPage,
-    SubscriptionQuery,
+    KeyMove, LossCount, Losses, OrderFacts, PendingResets, ResentLetters, StartTime, Subscription,
+    SubscriptionCursor, SubscriptionPage, SubscriptionQuery,
 };
+use protocol::names::ORDER_GROUP;
 use remoting::shares::{self, Shares};
 
 use crate::base::clock::now_ms;
@@ -39,6 +40,7 @@ pub struct Subscriptions {
     journal: Mutex<Journal>,
     /// [`SubscriptionCursor::process`]. Never 0.
     process: u64,
+    has_moves: Arc<AtomicBool>,
 }
 
 #[derive(Default)]
@@ -56,6 +58,8 @@ struct Inner {
     /// Keys that changed since they were last persisted.
     dirty: BTreeSet<String>,
     unlogged: Unlogged,
+    /// Whether any topic has ever had a move of keys. Until then, reads need not look for one.
+    has_moves: Arc<AtomicBool>,
     /// The groups whose offsets were deleted, and when. Newest first.
     deletions: VecDeque<(String, i64)>,
 }
@@ -78,7 +82,12 @@ impl Subscriptions {
         inner.dirty.clear();
 
         let process = rand::random::<u64>() >> 1 | 1;
-        Ok(Subscriptions { inner: Mutex::new(inner), journal: Mutex::new(journal), process })
+        Ok(Subscriptions {
+            has_moves: inner.has_moves.clone(),
+            inner: Mutex::new(inner),
+            journal: Mutex::new(journal),
+            process,
+        })
     }
 
     /// Returns the stored start time of a group on a topic.
@@ -121,6 +130,61 @@ impl Subscriptions {
         self.inner
             .lock()
             .edit(&key(topic, group), |subscription| change(subscription.history.get_or_insert(initial)));
+    }
+
+    /// Returns what matters when the keys of a topic move.
+    pub fn order_facts(&self, topic: &str) -> OrderFacts {
+        self.inner.lock().order_facts(topic).cloned().unwrap_or_default()
+    }
+
+    /// Returns one time of [`Subscriptions::order_facts`], without a copy of the rest.
+    pub fn delayed_until_ms(&self, topic: &str, has_key: bool) -> i64 {
+        let inner = self.inner.lock();
+        let facts = inner.order_facts(topic);
+        facts.map_or(0, |facts| if has_key { facts.keyed_until_ms } else { facts.delayed_until_ms })
+    }
+
+    /// Returns whether [`Subscriptions::key_moves`] may return any. Takes no lock.
+    #[inline]
+    pub fn has_moves(&self) -> bool {
+        self.has_moves.load(Relaxed)
+    }
+
+    /// Returns the moves of a topic's keys, oldest first.
+    pub fn key_moves(&self, topic: &str) -> Vec<KeyMove> {
+        if self.has_moves() { self.order_facts(topic).moves } else { Vec::new() }
+    }
+
+    /// Changes the [`Subscriptions::order_facts`] of a topic.
+    pub fn edit_order_facts(&self, topic: &str, change: impl FnOnce(&mut OrderFacts)) {
+        self.inner.lock().edit(&key(topic, ORDER_GROUP), |subscription| {
+            change(subscription.order.get_or_insert_default())
+        });
+    }
+
+    /// Stores the pending resets of a key.
+    pub(super) fn set_pending_resets(&self, key: &str, ranges: Vec<PendingResets>) {
+        let mut inner = self.inner.lock();
+        if !ranges.is_empty() || inner.table.contains_key(key) {
+            inner.edit(key, |subscription| subscription.pending_resets = ranges);
+        }
+    }
+
+    /// Returns the keys that have pending resets, with those.
+    pub(super) fn pending_resets(&self) -> Vec<(Arc<str>, Vec<PendingResets>)> {
+        let inner = self.inner.lock();
+        let pending = inner.table.iter().filter(|(_, entry)| !entry.subscription.pending_resets.is_empty());
+        pending.map(|(key, entry)| (key.clone(), entry.subscription.pending_resets.clone())).collect()
+    }
+
+    /// Returns the keys whose read history has several current filters, with those filters.
+    pub fn differing_filters(&self) -> Vec<(Arc<str>, Vec<Filter>)> {
+        let differing = |(key, entry): (&Arc<str>, &Entry)| {
+            let history = entry.subscription.history.as_ref()?;
+            history.current_filters().nth(1)?;
+            Some((key.clone(), history.current_filters().cloned().collect()))
+        };
+        self.inner.lock().table.iter().filter_map(differing).collect()
     }
 
     /// Returns the number of subscriptions.
@@ -366,6 +430,10 @@ pub struct Loss<'a> {
 }
 
 impl Inner {
+    fn order_facts(&self, topic: &str) -> Option<&OrderFacts> {
+        self.table.get(&*key(topic, ORDER_GROUP))?.subscription.order.as_deref()
+    }
+
     /// Changes a subscription, which is created if it is missing.
     fn edit(&mut self, key: &str, edit: impl FnOnce(&mut Subscription)) {
         let old = self.table.get(key).map(|entry| &entry.subscription);
@@ -373,6 +441,10 @@ impl Inner {
         edit(&mut new);
         if old == Some(&new) {
             return;
+        }
+
+        if new.order.as_ref().is_some_and(|order| !order.moves.is_empty()) {
+            self.has_moves.store(true, Relaxed);
         }
 
         let has_new_start = old.is_none_or(|old| old.start != new.start);
@@ -570,5 +642,19 @@ mod tests {
         let mut visited = Vec::new();
         table.visit_losses(|group, _, _| visited.push(group.to_owned()));
         assert_eq!(visited, ["Skipped", "Unread"]);
+    }
+
+    #[test]
+    fn released_order_facts_open() {
+        let released = include_str!("../../../../tests/released/1.0.0-formats/order-facts.json");
+        let dir = tempfile::tempdir().unwrap();
+        let table = Subscriptions::load(dir.path()).unwrap();
+        table.put("T@CID_RMQ_SYS_GANTRY_ORDER", Some(serde_json::from_str(released).unwrap()));
+
+        let moved = KeyMove { revision: 2, closed: 2..4, closed_at: 900, opened: 0..1, opened_at: 700 };
+        assert_eq!(
+            (table.order_facts("T").delayed_until_ms, table.key_moves("T")),
+            (1_800_000_005_000, vec![moved])
+        );
     }
 }

@@ -19,10 +19,6 @@ use crate::cluster::table_sync::{decide_difference, drop_deleted};
 use crate::log::replica::Replica;
 use crate::messaging::reads::archive_retention;
 
-/// How long running consumers may take to find a restored cluster. A restart would forget their pending resets, so it
-/// repeats them during this time.
-const RESET_MS: i64 = 15 * 60_000;
-
 /// Copies the tables. Secrets are included only if the archive is encrypted. May block on disk I/O.
 pub(super) fn snapshot(context: &ArchiveContext, is_encrypted: bool) -> (Snapshot, Tables) {
     let store = &context.store;
@@ -99,6 +95,7 @@ pub(super) fn install(context: &ArchiveContext, snapshot: &Snapshot, tables: &Ta
     context.offsets.all().0.keys().for_each(|key| context.offsets.remove_key(key));
     tables.offsets.iter().for_each(|(key, queues)| context.offsets.put(key, queues.clone()));
     context.offsets.subscriptions.replace(tables.retention.subscriptions.clone());
+    context.offsets.resume_resets();
     replay::replay_from(context, link, snapshot.position)?;
     context.persist_offsets()
 }
@@ -130,11 +127,7 @@ pub fn is_just_restored(replica: &Replica, log_end: u64) -> bool {
 /// On the first master after a restore, moves running consumers back to the restored offsets. They may be ahead of the
 /// restored log, and would skip the messages that get those offsets next. Blocks on disk I/O.
 pub fn reset_consumers_after_restore(context: &ArchiveContext, log_end: u64) {
-    let saved = context.archive.record.get();
-    let until_ms =
-        if is_just_restored(context, log_end) { now_ms() + RESET_MS } else { saved.reset_until_ms };
-
-    if now_ms() < until_ms {
+    if is_just_restored(context, log_end) {
         let reset = context.change(|changes| {
             for (key, queues) in context.offsets.all().0 {
                 if key.rsplit_once('@').is_some_and(|(topic, _)| context.topics.get(topic).is_some()) {
@@ -144,16 +137,16 @@ pub fn reset_consumers_after_restore(context: &ArchiveContext, log_end: u64) {
             }
             Ok(())
         });
-        match reset {
-            Ok(()) => info!("running consumers continue from the restored offsets"),
-            Err(e) => warn!("the reset of consumers to the restored offsets is not replicated yet: {e}"),
+        if let Err(e) = reset {
+            warn!("the reset of consumers to the restored offsets is not replicated yet: {e}");
         }
+        if let Err(e) = context.persist_offsets() {
+            return warn!("the reset of consumers to the restored offsets is not on the disk yet: {e}");
+        }
+        info!("running consumers continue from the restored offsets");
     }
 
-    let recorded = context.archive.record.update(|saved| {
-        saved.restored_end = None;
-        saved.reset_until_ms = until_ms;
-    });
+    let recorded = context.archive.record.update(|saved| saved.restored_end = None);
     if let Err(e) = recorded {
         warn!("record that consumers were reset: {e}");
     }

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use protocol::bodies::data_version::DataVersion;
 use protocol::bodies::topic_config::perm;
 use protocol::listeners::{INTERNAL, ListenerAddresses};
+use protocol::names::AUTO_CREATE_TOPIC;
 use protocol::requests::{BrokerIdentity, RegisterBroker};
 
 use super::NameServerContext;
@@ -37,6 +38,8 @@ pub(super) struct Scope {
     permission: i32,
     /// Whether the broker has ever registered with a non-zero permission.
     opened: bool,
+    /// Whether producers must not take the route of the template for that of a missing topic.
+    closes_template: bool,
     /// Set only in controller mode.
     epoch: Option<i64>,
 }
@@ -117,6 +120,7 @@ impl Registrations {
                 address,
                 permission: permission & mask,
                 opened,
+                closes_template: !self.context.live.load().auto_create_topics,
                 epoch,
             },
             ha_address: self.context.ha_address(),
@@ -141,6 +145,13 @@ pub(super) fn decide_topics(mut snapshot: Snapshot, scope: &Scope) -> Snapshot {
     let version = snapshot.version;
     let permission = scope.permission;
     snapshot.version.state_version = scope.epoch.unwrap_or(version.state_version);
+    if scope.closes_template {
+        // It stays in the routes, because a producer that has sent nothing yet finds the brokers through it, and
+        // thus gets transaction checks.
+        let template = snapshot.topics.iter_mut().find(|topic| topic.topic_name == AUTO_CREATE_TOPIC);
+        template.into_iter().for_each(|topic| Arc::make_mut(topic).perm = perm::READ);
+        snapshot.version.timestamp -= i64::from(READ_WRITE) + 1;
+    }
     if permission & READ_WRITE == READ_WRITE {
         return snapshot;
     }
@@ -152,7 +163,7 @@ pub(super) fn decide_topics(mut snapshot: Snapshot, scope: &Scope) -> Snapshot {
     }
 
     // Only the timestamp is free to change: the counter tracks topic changes and the state version tracks elections.
-    let timestamp = version.timestamp - i64::from(READ_WRITE - permission);
+    let timestamp = snapshot.version.timestamp - i64::from(READ_WRITE - permission);
     Snapshot { version: DataVersion { timestamp, ..snapshot.version }, ..snapshot }
 }
 

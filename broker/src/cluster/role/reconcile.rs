@@ -4,7 +4,7 @@
 use std::io;
 use std::sync::atomic::Ordering;
 
-use protocol::bodies::topic_config::perm;
+use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::mqtt::names::DEFAULT_TOPIC;
 use protocol::names::{HIDDEN_TOPICS, LITE_TOPIC};
 use tracing::warn;
@@ -12,6 +12,7 @@ use tracing::warn;
 use super::RoleContext;
 use crate::base::offsets::Queues;
 use crate::catalog::tables::topics::read_write_topic;
+use crate::messaging::subscriptions::read_history;
 use crate::messaging::{dead_letters, mqtt};
 
 /// Recreates missing topics and clamps consumer offsets to the ends of their queues. If the log may have lost its end,
@@ -24,7 +25,10 @@ pub fn reconcile_with_log(context: &RoleContext) -> io::Result<()> {
     // Skip this while a copy is awaited: slaves would overwrite their intact entries with the guessed ones.
     if !context.repairs.awaits_copy_of("topics") {
         restore_topics(context);
+        make_write_queues_readable(context);
     }
+
+    read_history::expect_consumers(context);
 
     let is_in_doubt = context.may_lack_tail.swap(false, Ordering::SeqCst) || is_lossy_election(context);
     let follows_log = context.failover.is_some() && context.role.link().applied.is_current() && !is_in_doubt;
@@ -115,5 +119,18 @@ fn restore_topics(context: &RoleContext) {
         if let Err(error) = context.put_topic(config) {
             warn!(topic = &*topic, "{}", error.remark);
         }
+    }
+}
+
+/// Java brokers and earlier releases store any queue counts.
+fn make_write_queues_readable(context: &RoleContext) {
+    let hides_queues = |topic: &TopicConfig| topic.read_queue_nums < topic.write_queue_nums;
+    if !context.topics.any(hides_queues) {
+        return;
+    }
+
+    let topics = context.topics.all().0.into_values().filter(hides_queues);
+    if let Err(error) = context.put_topics(topics.collect()) {
+        warn!("some topics have write queues that consumers cannot read: {}", error.remark);
     }
 }

@@ -24,7 +24,7 @@ use crate::base::clock::blocking;
 use crate::base::settings::live_values::FlushMode;
 use crate::catalog::replay;
 use crate::cluster::archive::{self, handover};
-use crate::cluster::first_lists;
+use crate::cluster::{first_lists, topic_copies};
 use crate::log::peers::Peers;
 use crate::log::role::{Role, RoleRequest, TargetRole};
 use crate::messaging::consumption::{retries, scan};
@@ -228,6 +228,10 @@ fn spawn_schedulers(
     let owned = context.clone();
     let lists = async move { first_lists::run(&owned, &Peers::new(owned.client_options())).await };
     schedulers.spawn_until("first-queue-lists", stepped_down(), until_ended(ended.clone(), lists));
+
+    let owned = context.clone();
+    let copies = async move { topic_copies::run(&owned, &Peers::new(owned.client_options())).await };
+    schedulers.spawn_until("topic-copies", stepped_down(), until_ended(ended.clone(), copies));
 
     let owned = context.clone();
     let retries = async move { retries::run(&owned.consumption_context, generation).await };

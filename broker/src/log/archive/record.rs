@@ -2,7 +2,7 @@
 //!
 //! ```json
 //! {"owner": "5f1c…", "archive": "9a0e…", "claim": 0, "following": false, "demoted": false, "packedEnd": 1073741824,
-//!  "copy": "None", "restoredEnd": null, "resetUntilMs": 0}
+//!  "copy": "None", "restoredEnd": null}
 //! ```
 
 use std::io;

@@ -12,8 +12,10 @@ use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::names::{LITE_TOPIC, RETRY_PREFIX};
 
 use super::{ConsumptionContext, skipped};
+use crate::base::clock::now_ms;
 use crate::catalog::tables::topics::queues_in_use;
 use crate::messaging::consumption::lag::{self, Progress};
+use crate::messaging::reads::{moved_keys, selector};
 use crate::messaging::subscriptions::read_history;
 
 /// Maximum number of waiting queues that are watched per consumer group.
@@ -116,10 +118,22 @@ impl Backlog {
                 && context.offsets.pending_reset(group, &queue.topic, queue.id as i32).is_some(),
             follows_skip: offset > 0
                 && reader.as_ref().is_some_and(|reader| reader.skipped_to.load(Relaxed) == offset),
+            // Some clients do not commit the messages that their filter has passed on the way there.
+            is_reserved: reader.as_ref().and_then(|reader| reader.stopped_at(now_ms())) >= Some(offset),
+            awaits_old_queue: context.replays.is_known(group, &queue.topic)
+                && moved_keys::limit(context, group, queue, offset) == Some(offset),
+            filter_error: self.filter_error(context, &queue.topic),
             is_in_flight: popped.is_some() || reader.is_some_and(|reader| offset < reader.delivered_to()),
             failed: popped.map_or(0, |message| message.attempts),
         };
         Some(((queue.uid, offset), stall))
+    }
+
+    fn filter_error(&self, context: &ConsumptionContext, topic: &str) -> Option<String> {
+        let data = self.connected.as_ref()?.subscription_table.get(topic)?;
+        let read =
+            selector::read(&context.pop_context.expressions, Some(&data.expression_type), &data.sub_string);
+        read.err().map(|error| error.remark.to_string())
     }
 }
 

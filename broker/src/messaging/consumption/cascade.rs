@@ -139,6 +139,7 @@ pub fn reset_offsets(
     };
 
     change_offsets(context, Scope::Queues(&key, queues), mutate)?;
+    context.replays.forget(group, topic);
     context.wake_pulls(&key, queues);
     blocking(|| context.offsets.persist(now_ms())).map_err(ResponseError::failed)
 }

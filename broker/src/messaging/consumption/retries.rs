@@ -5,6 +5,8 @@
 //! |---|---|
 //! | has a consumer that subscribes to `%RETRY%GROUP` | there, from the topics that it subscribes to and does not pop |
 //! | has none, and pops a topic | from there to the POP retry topics |
+//! | has only pull consumers, which read no retries | to its dead-letter topic |
+//! | has push consumers, but none for a retry's topic | likewise, one by one |
 //!
 //! The source's offset advances only when the copies are durable, so a crash can repeat a retry but not lose it.
 
@@ -14,7 +16,7 @@ use std::time::{Duration, Instant};
 
 use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::message::{NewRecord, Record};
-use protocol::names::{MAX_RETRY_TOPIC, retry_topic};
+use protocol::names::{MAX_RETRY_TOPIC, RETRY_PREFIX, retry_topic};
 use protocol::pop::{Source, possible_origins};
 use protocol::properties::{self, MAX_PROPERTIES, names};
 use remoting::ticks;
@@ -23,7 +25,7 @@ use tokio::time::sleep;
 use tracing::{debug, info};
 
 use super::ConsumptionContext;
-use crate::base::clock::blocking;
+use crate::base::clock::{blocking, now_ms};
 use crate::base::error::{ResponseError, append_error};
 use crate::catalog::tables::topics::{dlq_topic_config, read_write_topic, retry_topic_config};
 use crate::log::writes::append;
@@ -34,10 +36,12 @@ use crate::messaging::reads::queue_reader::{Query, QueueReader, Read, Room};
 use crate::messaging::reads::retry_owner;
 use crate::messaging::reads::selector::Selector;
 use crate::messaging::schedule::{pending, retry};
-use crate::messaging::subscriptions::deleted_unread;
+use crate::messaging::subscriptions::{deleted_unread, read_history};
 
 /// Time between two looks at the groups, while there is nothing to move.
 const INTERVAL: Duration = Duration::from_secs(2);
+/// How long retries wait for a consumer that can read them. Until then, a deploy may still be rolled back.
+const UNREADABLE_TIME: Duration = Duration::from_secs(300);
 /// How often the task looks whether its copies are durable.
 const DURABILITY_POLL: Duration = Duration::from_millis(20);
 /// Maximum number of messages that are moved per queue and round.
@@ -50,15 +54,24 @@ const MAX_BYTES: usize = 1 << 20;
 enum Reader {
     Pull,
     Pop,
+    /// An administrator, as dead letters.
+    Nobody,
 }
 
 /// Retries that were copied from one queue.
 pub struct Moved {
     group: String,
     queue: Arc<Queue>,
-    /// The group's offset in the queue before and after the move.
-    from: Option<i64>,
+    from: Start,
     to: u64,
+}
+
+/// Where a move began.
+enum Start {
+    /// At the group's offset, which it advances.
+    Committed(Option<i64>),
+    /// Where a running consumer has stopped. That consumer commits the offset itself.
+    Stopped(u64),
 }
 
 /// Moves retries until it is cancelled.
@@ -67,7 +80,7 @@ pub async fn run(context: &ConsumptionContext, generation: RoleGeneration) {
         // Nothing may be appended during a switchover.
         let mut moved = Vec::new();
         if context.failover.as_ref().is_none_or(|failover| failover.enter()) {
-            moved = blocking(|| copy_all(context, generation));
+            moved = blocking(|| copy_all(context, generation, Instant::now()));
             context.failover.iter().for_each(|failover| failover.leave());
         }
         if moved.is_empty() {
@@ -87,13 +100,31 @@ pub async fn run(context: &ConsumptionContext, generation: RoleGeneration) {
 }
 
 /// Copies the next unread retries of every group that does not read their topic. Blocks on disk I/O.
-pub fn copy_all(context: &ConsumptionContext, generation: RoleGeneration) -> Vec<Moved> {
+pub fn copy_all(context: &ConsumptionContext, generation: RoleGeneration, now: Instant) -> Vec<Moved> {
     let mut sources = BTreeSet::new();
     let reads_pull_retries =
         |group: &str| context.clients.subscription(group, &retry_topic(group)).flatten().is_some();
 
+    let reads_no_retries = |group: &str| {
+        context.clients.only_pulling_since(group).is_some_and(|since| since + UNREADABLE_TIME <= now)
+            && !reads_pull_retries(group)
+            && !context.readers.has_topic(group, &retry_topic(group))
+    };
+
+    let mut moved = Vec::new();
     // There are far fewer POP retry topics than subscriptions.
     for (name, _) in context.store.topics() {
+        match name.strip_prefix(RETRY_PREFIX) {
+            Some(group) if reads_no_retries(group) => {
+                sources.insert((group.to_owned(), name.to_string(), Reader::Nobody));
+            }
+            Some(group) if reads_pull_retries(group) => {
+                let mover = Mover { context, generation, group, reader: Reader::Nobody };
+                moved.extend(mover.each_queue(&name, |queue| mover.copy_unsubscribed(queue, now)));
+            }
+            _ => {}
+        }
+
         // A retry topic has no POP retry topics.
         for (group, topic) in possible_origins(&name).filter(|(_, topic)| Source::of(topic) == Source::Topic)
         {
@@ -104,6 +135,8 @@ pub fn copy_all(context: &ConsumptionContext, generation: RoleGeneration) -> Vec
                 && context.pop.is_abandoned(topic, group)
             {
                 sources.insert((group.to_owned(), name.to_string(), Reader::Pull));
+            } else if reads_no_retries(group) && context.pop.is_abandoned(topic, group) {
+                sources.insert((group.to_owned(), name.to_string(), Reader::Nobody));
             }
         }
     }
@@ -111,22 +144,17 @@ pub fn copy_all(context: &ConsumptionContext, generation: RoleGeneration) -> Vec
         let name = retry_topic(&group);
         let is_read = reads_pull_retries(&group) || context.pop.has_consumers(&name, &group);
         if context.pop.has_consumers(&topic, &group) && !is_read {
+            sources.remove(&(group.clone(), name.clone(), Reader::Nobody));
             sources.insert((group, name, Reader::Pop));
         }
     }
 
-    let mut moved = Vec::new();
     for (group, source, reader) in sources {
         let is_target = reader == Reader::Pull && source == retry_topic(&group);
         assert!(!is_target, "the retries of group {group} would be moved out of the topic that it reads");
 
         let mover = Mover { context, generation, group: &group, reader };
-        for queue in context.store.queues_of(&source) {
-            match mover.copy_queue(queue) {
-                Ok(copied) => moved.extend(copied),
-                Err(error) => debug!(group, source, "retries not moved yet: {}", error.remark),
-            }
-        }
+        moved.extend(mover.each_queue(&source, |queue| mover.copy_queue(queue)));
     }
     moved
 }
@@ -135,8 +163,16 @@ impl Moved {
     /// Advances the group's offset, unless a consumer or an administrator has changed it meanwhile.
     pub fn commit(&self, context: &ConsumptionContext) {
         let Moved { group, queue, from, to } = self;
-        if !queue.is_removed() && context.offsets.get(group, &queue.topic, queue.id as i32) == *from {
-            context.offsets.set(group, &queue.topic, queue.id as i32, *to as i64);
+        let id = queue.id.cast_signed();
+        match *from {
+            Start::Committed(from) => {
+                if !queue.is_removed() && context.offsets.get(group, &queue.topic, id) == from {
+                    context.offsets.set(group, &queue.topic, id, to.cast_signed());
+                }
+            }
+            Start::Stopped(from) => {
+                read_history::reader(context, group, queue).inspect(|reader| reader.release(from, *to));
+            }
         }
     }
 }
@@ -149,6 +185,51 @@ struct Mover<'a> {
 }
 
 impl Mover<'_> {
+    fn each_queue(
+        &self,
+        source: &str,
+        copy: impl Fn(Arc<Queue>) -> Result<Option<Moved>, ResponseError>,
+    ) -> Vec<Moved> {
+        let log =
+            |error: &ResponseError| debug!(self.group, source, "retries not moved yet: {}", error.remark);
+        let queues = self.context.store.queues_of(source).into_iter();
+        queues.filter_map(|queue| copy(queue).inspect_err(log).ok().flatten()).collect()
+    }
+
+    /// Copies the retries before which a push consumer has stopped, if the group no longer subscribes to their topics.
+    fn copy_unsubscribed(&self, queue: Arc<Queue>, now: Instant) -> Result<Option<Moved>, ResponseError> {
+        let Mover { context, group, .. } = *self;
+        let reader = read_history::reader(context, group, &queue);
+        let Some(first) = reader.and_then(|reader| reader.stopped_at(now_ms())) else { return Ok(None) };
+
+        let mut bytes = Vec::new();
+        let Read::Records(read) = self.read(&queue, first, &mut bytes)? else { return Ok(None) };
+        let records = read.decode(&bytes)?;
+
+        let wait = (Instant::now() + UNREADABLE_TIME).saturating_duration_since(now);
+        let is_unsubscribed = |record: &&Record<'_>| {
+            record.store_timestamp + wait.as_millis() as i64 <= now_ms()
+                && !context.clients.has_subscriber(group, retry::original_topic(record, group))
+        };
+        let dead = Vec::from_iter(records.iter().map(|(record, _)| record).take_while(is_unsubscribed));
+        let Some(to) = dead.last().map(|last| last.queue_offset as u64 + 1) else { return Ok(None) };
+
+        self.append(&queue, dead.into_iter())?;
+        Ok(Some(Moved { group: group.to_owned(), queue, from: Start::Stopped(first), to }))
+    }
+
+    fn read(&self, queue: &Arc<Queue>, from: u64, bytes: &mut Vec<u8>) -> Result<Read, ResponseError> {
+        let query = Query {
+            from,
+            selector: &Selector::ALL,
+            reserved: None,
+            retries_of: None,
+            max_messages: MAX_MESSAGES,
+            room: Room::of(MAX_BYTES),
+        };
+        QueueReader::new(self.context, queue).waiting(true).read(&query, bytes)
+    }
+
     /// Copies the next unread retries of a queue. Returns `None` if it has none.
     fn copy_queue(&self, queue: Arc<Queue>) -> Result<Option<Moved>, ResponseError> {
         let Mover { context, group, .. } = *self;
@@ -157,15 +238,8 @@ impl Mover<'_> {
             context.pop.positions(context, &queue.topic, group).get(&queue.id).map(|at| at.committed);
         let first = popped.unwrap_or(from.unwrap_or(0).max(0) as u64);
 
-        let query = Query {
-            from: first,
-            selector: &Selector::ALL,
-            retries_of: None,
-            max_messages: MAX_MESSAGES,
-            room: Room::of(MAX_BYTES),
-        };
         let mut bytes = Vec::new();
-        let (records, to) = match QueueReader::new(context, &queue).waiting(true).read(&query, &mut bytes)? {
+        let (records, to) = match self.read(&queue, first, &mut bytes)? {
             Read::Records(records) if records.count > 0 => (records.decode(&bytes)?, records.next),
             Read::Records(_) | Read::End => return Ok(None),
             Read::Moved(to) => {
@@ -177,7 +251,7 @@ impl Mover<'_> {
         };
 
         self.append(&queue, records.iter().map(|(record, _)| record))?;
-        Ok(Some(Moved { group: group.to_owned(), queue, from, to }))
+        Ok(Some(Moved { group: group.to_owned(), queue, from: Start::Committed(from), to }))
     }
 
     fn append<'r>(
@@ -215,7 +289,8 @@ impl Mover<'_> {
             group,
             source = &*source.topic,
             messages = appended.stored,
-            "retries moved to the topic that the consumers read"
+            reader = ?self.reader,
+            "retries moved out of a topic that the consumers do not read"
         );
         // Suspended pops do not watch a retry topic that was created after them.
         topics.into_iter().for_each(|topic| context.pop.polling.wake(topic, group));
@@ -224,9 +299,10 @@ impl Mover<'_> {
 
     /// Returns whether a record is this group's retry. The name of a retry topic can fit several groups.
     fn is_own(&self, record: &Record<'_>) -> bool {
-        match self.reader {
-            Reader::Pull => retry_owner::popped_topic(record, self.group).is_some(),
-            Reader::Pop => retry_owner::is_visible_to(record, self.group),
+        if record.topic.strip_prefix(RETRY_PREFIX) == Some(self.group) {
+            retry_owner::is_visible_to(record, self.group)
+        } else {
+            retry_owner::popped_topic(record, self.group).is_some()
         }
     }
 
@@ -235,21 +311,22 @@ impl Mover<'_> {
     fn target(&self, record: &Record<'_>, topic: &str) -> Result<(String, String), ResponseError> {
         let Mover { context, group, .. } = *self;
         let tried = pending::without_delay(&retry::retry_properties(record, group));
-        let (config, properties) = match self.reader {
+        let readable = match self.reader {
             Reader::Pull => {
                 let queues = context.groups.get(group).map_or(1, |config| config.retry_queue_nums.max(1));
-                (retry_topic_config(group, queues), retry_owner::mark_pull_retry(tried.clone(), group))
+                Some((retry_topic_config(group, queues), retry_owner::mark_pull_retry(tried.clone(), group)))
             }
-            Reader::Pop => {
+            // A pop reaches its retries only through the original topic.
+            Reader::Pop if topic != record.topic && context.topics.get(topic).is_some() => {
                 let name = revive::retry_topic(&context.pop_context, topic, group);
-                (read_write_topic(name, 1), properties::with(&tried, names::ORIGIN_GROUP, group))
+                Some((read_write_topic(name, 1), properties::with(&tried, names::ORIGIN_GROUP, group)))
             }
+            Reader::Pop | Reader::Nobody => None,
         };
-
-        // A pop reaches its retries only through the original topic.
-        let is_reachable =
-            self.reader == Reader::Pull || (topic != record.topic && context.topics.get(topic).is_some());
-        if is_reachable && config.topic_name.len() <= MAX_RETRY_TOPIC && properties.len() <= MAX_PROPERTIES {
+        if let Some((config, properties)) = readable
+            && config.topic_name.len() <= MAX_RETRY_TOPIC
+            && properties.len() <= MAX_PROPERTIES
+        {
             return Ok((self.ensure_topic(config)?, properties));
         }
 

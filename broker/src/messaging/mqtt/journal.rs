@@ -25,6 +25,7 @@ use protocol::mqtt::Message;
 use protocol::mqtt::names::{DEFAULT_TOPIC, topic_of};
 use protocol::names::MQTT_JOURNAL_TOPIC;
 use protocol::properties::java_hash;
+use queue_list::LayoutState;
 use store::{Batch, Entry, Purpose, Queue, ReadError, RoleGeneration, Store};
 use tracing::{error, info, warn};
 
@@ -174,20 +175,39 @@ fn push_changes(batch: &mut Batch, queue: &Arc<Queue>, changes: &[u8], base: u64
 struct Topics<'a> {
     context: &'a MqttContext,
     /// Consecutive messages usually go to the same topic.
-    last: Option<Arc<TopicConfig>>,
+    last: Option<Destination>,
+}
+
+/// A topic, and the number of queues over which its names are spread.
+#[derive(Clone)]
+struct Destination {
+    topic: Arc<TopicConfig>,
+    queues: u32,
+}
+
+impl Destination {
+    fn of(topic: Arc<TopicConfig>) -> Destination {
+        let declared = topic.write_queue_nums.clamp(0, MAX_QUEUES) as u32;
+        // With a queue list, a new count applies only when the keys have moved.
+        let state = LayoutState::read(&topic.attributes).ok().flatten();
+        let listed = state.and_then(|state| state.current.declared.get(&state.group).copied());
+        let is_usable =
+            |count: &u32| declared > 0 && (1..=topic.read_queue_nums).contains(&count.cast_signed());
+
+        Destination { queues: listed.filter(is_usable).unwrap_or(declared), topic }
+    }
 }
 
 impl Topics<'_> {
-    fn find(&mut self, topic: &str) -> Option<Arc<TopicConfig>> {
-        if self.last.as_ref().is_none_or(|last| last.topic_name != topic) {
-            self.last = Some(self.context.topics.get(topic)?);
+    fn find(&mut self, topic: &str) -> Option<Destination> {
+        if self.last.as_ref().is_none_or(|last| last.topic.topic_name != topic) {
+            self.last = Some(Destination::of(self.context.topics.get(topic)?));
         }
         self.last.clone()
     }
 
-    fn choose(&self, topic: &TopicConfig, name: &str) -> Option<Arc<Queue>> {
-        let queues = topic.write_queue_nums.clamp(0, MAX_QUEUES) as u32;
-        let id = (java_hash(name) as u32).checked_rem(queues).filter(|_| !topic.is_lite())?;
+    fn choose(&self, Destination { topic, queues }: &Destination, name: &str) -> Option<Arc<Queue>> {
+        let id = (java_hash(name) as u32).checked_rem(*queues).filter(|_| !topic.is_lite())?;
         self.context.store.queue_or_create(&topic.topic_name, id)
     }
 }
@@ -196,7 +216,7 @@ impl Router for Topics<'_> {
     fn queue(&mut self, name: &str) -> Option<Arc<Queue>> {
         match topic_of(name).filter(|topic| topic != DEFAULT_TOPIC).and_then(|topic| self.find(&topic)) {
             // This broker group only stores the topic's queue list. The gateway sends a copy to the listed queues.
-            Some(topic)
+            Some(Destination { topic, .. })
                 if queue_list::only_stores_list(
                     &topic.attributes,
                     topic.read_queue_nums,
@@ -205,17 +225,20 @@ impl Router for Topics<'_> {
             {
                 self.default_queue(name)
             }
-            Some(topic) => self.choose(&topic, name).filter(|_| perm::is_writeable(topic.perm)),
+            Some(target) => self.choose(&target, name).filter(|_| perm::is_writeable(target.topic.perm)),
             None => self.default_queue(name),
         }
     }
 
     fn default_queue(&mut self, name: &str) -> Option<Arc<Queue>> {
-        let topic = self.find(DEFAULT_TOPIC).or_else(|| {
+        let target = self.find(DEFAULT_TOPIC).or_else(|| {
             let topic = read_write_topic(DEFAULT_TOPIC, self.context.config.default_queues);
-            self.context.put_topic_if_absent(TopicConfig { perm: perm::READ, ..topic }).ok()
+            self.context
+                .put_topic_if_absent(TopicConfig { perm: perm::READ, ..topic })
+                .ok()
+                .map(Destination::of)
         })?;
-        self.choose(&topic, name)
+        self.choose(&target, name)
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use protocol::bodies::topic_config::TopicConfig;
 use protocol::message::{self, Decoded};
 use protocol::mqtt::names::{has_root_wildcard, property};
 use protocol::mqtt::{
@@ -10,6 +11,7 @@ use protocol::mqtt::{
 };
 use protocol::names::MQTT_JOURNAL_TOPIC;
 use protocol::properties::{self, names};
+use queue_list::{Layout, LayoutState, Phase};
 use store::disk::memory::MemoryDisk;
 use tempfile::TempDir;
 use testkit::campaign::{Seeds, seed};
@@ -419,6 +421,20 @@ fn merged_reads_return_every_record_once_in_the_order_of_the_log() {
         (from, reads) = (next, reads + 1);
     }
     assert!(reads > 1 && keys == home.records(0).1 && keys.len() == 3000);
+}
+
+#[test]
+fn a_name_keeps_its_queue_until_the_queue_list_has_the_new_count() {
+    let mut home = Home::new(&[]);
+    let first = Layout::first([(home.broker.config.name.clone(), 3)].into()).unwrap();
+    let state = LayoutState { group: home.broker.config.name.clone(), current: first, phase: Phase::Stable };
+    let topic = TopicConfig { attributes: state.attributes(), ..read_write_topic("t", 8) };
+    home.broker.topics.put_changed([&topic].into_iter(), now_ms()).unwrap();
+
+    home.write(0, vec![connect(1, "device", "", "")]);
+    (0..16).for_each(|number| _ = home.publish(&format!("t/{number}"), "t"));
+    let used = home.broker.store.queues_of("t").into_iter().filter(|queue| queue.next() > 0);
+    assert_eq!(used.map(|queue| queue.id).max(), Some(2));
 }
 
 #[test]

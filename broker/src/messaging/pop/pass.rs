@@ -5,6 +5,7 @@ use std::sync::Arc;
 use store::Queue;
 use tokio::sync::Semaphore;
 
+use crate::messaging::pop::giving_up::GivingUp;
 use crate::messaging::pop::order::Order;
 use crate::messaging::pop::response::PopResponse;
 use crate::messaging::pop_state::subscription::Start;
@@ -20,6 +21,8 @@ pub struct PopRequest {
     /// The type and the text of the selector's expression.
     pub(super) expression_type: &'static str,
     pub(super) expression: String,
+    /// Set for a consumer that may give up on a message.
+    pub(super) giving_up: Option<GivingUp>,
     pub(super) order: Order,
     /// False for a peek or a notification, which change no state.
     pub(super) is_pop: bool,
@@ -39,6 +42,8 @@ pub struct Pass {
     pub(super) open: Vec<Arc<Queue>>,
     /// Whether the filter had to stop before the end of a queue.
     pub(super) is_partial: bool,
+    /// Whether a queue has a message that this request must leave for now.
+    pub(super) is_held: bool,
     /// Whether a queue has messages that are still being read from the archive, or wait for memory.
     pub(super) is_waiting: bool,
     /// Set if the pass has stopped without messages at a queue that is not in memory.

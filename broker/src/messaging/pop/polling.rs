@@ -12,6 +12,7 @@ use remoting::transfers::Allowance;
 use store::Queue;
 use tokio::sync::Semaphore;
 
+use super::giving_up::GivingUp;
 use super::pass::{ColdStop, Pass, PopRequest};
 use super::{PopContext, is_serving};
 use crate::base::budget::{Reservation, SUSPENDED_BYTES};
@@ -19,6 +20,7 @@ use crate::base::clock::now_ms;
 use crate::base::error::ResponseError;
 use crate::base::offsets;
 use crate::base::wake::WakeHandle;
+use crate::catalog::tables::readers::FilterText;
 use crate::log::disk_pool::{DiskNeed, Lane};
 use crate::messaging::pop_state::waiters::{WaitParams, WaitPosition};
 use crate::messaging::reads::cold;
@@ -29,9 +31,31 @@ const MAX_POLL_MS: i64 = 60_000;
 /// Approximate memory for watching one queue.
 const WATCH_BYTES: usize = 96;
 
+/// Who sends a pop.
+pub enum Sender<'a> {
+    /// A proxy, for the client with this id.
+    Proxied(&'a str),
+    /// A push consumer of the Java client.
+    Java(GivingUp),
+    Other,
+}
+
 /// Handles a pop, suspending it if no message is available.
-pub fn pop(context: &Arc<PopContext>, r: &PopMessage<'_>) -> Result<HandlerResult, ResponseError> {
-    long_poll(context, PopRequest::from_pop(context, r)?, r.exp.as_deref(), r.poll_time)
+pub fn pop(
+    context: &Arc<PopContext>,
+    r: &PopMessage<'_>,
+    sender: Sender<'_>,
+) -> Result<HandlerResult, ResponseError> {
+    let mut request = PopRequest::from_pop(context, r)?;
+    match sender {
+        Sender::Proxied(client) => {
+            let filter = FilterText { kind: request.expression_type, expression: &request.expression };
+            context.clients.on_proxied_pop(client, &request.group, &request.topic, filter)?;
+        }
+        Sender::Java(giving_up) => request.giving_up = Some(giving_up),
+        Sender::Other => {}
+    }
+    long_poll(context, request, r.exp.as_deref(), r.poll_time)
 }
 
 /// Responds as soon as a pop would return messages.
@@ -158,6 +182,9 @@ impl Poll {
             return None;
         }
 
+        if pass.is_held {
+            self.context.pop.polling.on_held(&self.registration);
+        }
         self.open = pass.open;
         self.is_waiting = pass.is_waiting;
         self.open.sort_unstable_by_key(|queue| queue.uid);

@@ -27,6 +27,7 @@ use crate::messaging::pop_state::PopState;
 use crate::messaging::pop_state::queue_state::{PopParams, parse_holder};
 use crate::messaging::pop_state::subscription::{Start, Subscription};
 use crate::messaging::reads::checks::{find_consumer_group, find_topic, illegal_queue};
+use crate::messaging::reads::reserved::{Consumer, Reserved};
 use crate::messaging::reads::selector;
 use crate::messaging::response::{HandlerResult, max_body_bytes};
 use crate::messaging::subscriptions::read_history;
@@ -87,6 +88,7 @@ impl PopRequest {
             )?,
             expression_type: selector::type_name(r.exp_type.as_deref()),
             expression: r.exp.as_deref().unwrap_or("").to_owned(),
+            giving_up: None,
             order: Order::decide(r.order, is_fifo, has_holder),
             is_pop: true,
             max_messages: r.max_msg_nums.max(1) as usize,
@@ -163,7 +165,16 @@ impl PopRequest {
         let turn = cold_stop.map_or_else(|| own.lock().turn, |stop| stop.turn);
 
         let pass = Pass { response: PopResponse::new(&params), ..Pass::default() };
-        let mut visitor = Visitor { request: self, context, pop_state: &pop_state, params, memory, pass };
+        let reserved = self.reserved(context, filter);
+        let mut visitor = Visitor {
+            request: self,
+            context,
+            pop_state: &pop_state,
+            params,
+            reserved: reserved.as_ref(),
+            memory,
+            pass,
+        };
         let queues = self.queue_refs(&visitor, &own, &topic, &group, turn)?;
         let readers = visit_all(&mut visitor, queues, cold_stop)?;
 
@@ -176,8 +187,26 @@ impl PopRequest {
         if self.is_pop && messages > 0 {
             context.rates.found.fetch_add(1, Relaxed);
             context.rates.got.fetch_add(messages as u64, Relaxed);
+            // A consumer with another filter may have been waiting behind these messages.
+            context.pop.polling.wake_held(&self.topic, &self.group);
         }
         Ok(pass)
+    }
+
+    fn reserved(&self, context: &PopContext, filter: FilterText<'_>) -> Option<Reserved> {
+        if self.selector.is_all() {
+            return None;
+        }
+        // The connection only tells whether a consumer broadcasts, and those do not pop.
+        let consumer = Consumer { connection: u64::MAX, group: &self.group };
+        Reserved::in_topic(
+            context,
+            &context.expressions,
+            consumer,
+            &self.topic,
+            &self.selector,
+            filter.digest(),
+        )
     }
 
     pub(super) fn check_topic(&self, catalog: &Catalog) -> Result<Arc<TopicConfig>, ResponseError> {

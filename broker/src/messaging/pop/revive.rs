@@ -270,7 +270,7 @@ impl Reviver<'_> {
         batch: &mut Batch,
     ) -> Option<usize> {
         let copy = after_attempts(record, inflight.attempts_after());
-        let (topic, properties) = if is_exhausted(group, copy.reconsume_times) {
+        let (topic, properties) = if inflight.is_exhausted || is_exhausted(group, copy.reconsume_times) {
             let tried = retry::retry_properties(record, &group.group_name);
             (dlq_topic(&group.group_name), retry::dead_letter_properties(&tried))
         } else {
@@ -311,7 +311,7 @@ impl Reviver<'_> {
 /// Returns whether a message may be copied out of its queue. One of a FIFO topic leaves only as a dead letter. A remoting
 /// POP consumer never makes one itself, so the queue would otherwise stay blocked.
 fn may_leave_queue(group: &SubscriptionGroupConfig, is_fifo: bool, inflight: &InFlight) -> bool {
-    if !is_fifo {
+    if !is_fifo || inflight.is_exhausted {
         return !inflight.orderly;
     }
 

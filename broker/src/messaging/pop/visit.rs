@@ -7,11 +7,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
+use protocol::message::Record;
 use protocol::properties::{self, names};
 use remoting::transfers::Allowance;
 use store::Queue;
 use tokio::sync::Semaphore;
 
+use super::giving_up::Verdict;
 use super::order::Order;
 use super::pass::{Pass, PopRequest};
 use super::{PopContext, is_serving};
@@ -20,7 +22,8 @@ use crate::messaging::pop_state::PopState;
 use crate::messaging::pop_state::queue_state::{Offer, PopParams};
 use crate::messaging::pop_state::subscription::{Slot, Subscription};
 use crate::messaging::reads::queue_reader::{Query, QueueReader, RawRecord, Read, Records, Room};
-use crate::messaging::reads::{cold, retry_owner};
+use crate::messaging::reads::reserved::Reserved;
+use crate::messaging::reads::{cold, moved_keys, retry_owner};
 use crate::messaging::subscriptions::deleted_unread;
 
 /// Maximum bytes of records in a response, unless it has only one. Leaves room for their handles in a frame.
@@ -32,6 +35,7 @@ pub(super) struct Visitor<'a> {
     pub context: &'a PopContext,
     pub pop_state: &'a PopState,
     pub params: PopParams<'a>,
+    pub reserved: Option<&'a Reserved>,
     pub memory: &'a Allowance,
     pub pass: Pass,
 }
@@ -72,7 +76,7 @@ impl<'a> Visitor<'a> {
     /// Adds the messages of a queue, if that needs no wait for the disk.
     pub fn visit(&mut self, slot: &mut Slot) -> Result<Visit, ResponseError> {
         let queue = slot.queue.clone();
-        let reader = self.reader(&queue);
+        let reader = self.reader(&queue, slot.queue_state.next());
         let begin = self.pass.response.body.len();
 
         loop {
@@ -129,7 +133,7 @@ impl<'a> Visitor<'a> {
         };
 
         let queue = slot.queue.clone();
-        let reader = self.reader(&queue).waiting(true);
+        let reader = self.reader(&queue, slot.queue_state.next()).waiting(true);
         let plan = self.plan(slot, &reader);
         let disk_read = Arc::new(());
         if self.request.is_pop {
@@ -164,11 +168,19 @@ impl<'a> Visitor<'a> {
         Ok(Visit::NeedsDisk)
     }
 
-    fn reader<'q>(&self, queue: &'q Arc<Queue>) -> QueueReader<'q>
+    fn reader<'q>(&mut self, queue: &'q Arc<Queue>, next: u64) -> QueueReader<'q>
     where
         'a: 'q,
     {
-        QueueReader::new(self.context, queue).within(self.memory).up_to(self.request.max_body_bytes)
+        let mut reader =
+            QueueReader::new(self.context, queue).within(self.memory).up_to(self.request.max_body_bytes);
+        if self.request.order != Order::Any
+            && let Some(limit) = moved_keys::limit(self.context, &self.request.group, queue, next)
+        {
+            reader.max = reader.max.min(limit);
+            self.pass.is_held = true;
+        }
+        reader
     }
 
     #[cold]
@@ -223,6 +235,7 @@ impl<'a> Visitor<'a> {
             let query = Query {
                 from: plan.next,
                 selector,
+                reserved: self.reserved,
                 retries_of: None,
                 max_messages: plan.max_new,
                 room: room(body),
@@ -264,6 +277,7 @@ impl<'a> Visitor<'a> {
         begin: usize,
     ) -> Result<(), ResponseError> {
         let mut body = std::mem::take(&mut self.pass.response.body);
+        let was_held = std::mem::replace(&mut self.pass.is_held, records.is_reserved);
         let taken = records.decode(&body[begin..]).map(|found| self.deliver(slot, records, found));
         match &taken {
             Ok(None) => {}
@@ -277,7 +291,8 @@ impl<'a> Visitor<'a> {
         let pass = &mut self.pass;
         let messages = pass.response.messages;
         pass.response.body = body;
-        pass.is_partial |= records.is_cut || (plan.max_new > 0 && records.next < plan.max);
+        pass.is_partial |= !pass.is_held && (records.is_cut || (plan.max_new > 0 && records.next < plan.max));
+        pass.is_held |= was_held;
         pass.is_full |= messages >= self.request.max_messages || (records.is_cut && messages > 0);
         taken.map(drop)
     }
@@ -296,13 +311,22 @@ impl<'a> Visitor<'a> {
             found.retain(|(record, _)| retry_owner::is_visible_to(record, group));
         }
 
-        let length = order.batch_length(&found);
+        // Messages that are delivered again have not passed this consumer's filter.
+        let must_wait = |(record, _): &RawRecord<'_>| {
+            self.reserved.is_some_and(|reserved| reserved.contains(record))
+                || self.verdict(slot, record) == Verdict::Wait
+        };
+        let held = found.iter().position(must_wait);
+        self.pass.is_held |= held.is_some();
+
+        let length = order.batch_length(&found[..held.unwrap_or(found.len())]);
         let next = found.get(length).map_or(records.next, |(withheld, _)| withheld.queue_offset as u64);
         found.truncate(length);
 
         let attempts = if *is_pop {
             slot.disk_attempt_id = None;
             self.pop_state.on_delivered(group, found.len());
+            self.withhold_exhausted(slot, &mut found);
             mark_in_flight(slot, &self.params, *order, &found, next)
         } else {
             vec![0; found.len()]
@@ -311,6 +335,24 @@ impl<'a> Visitor<'a> {
         let rewritten = self.pass.response.add(&self.context.config.name, topic, &found, &attempts);
         let visible = || Vec::from_iter(found.iter().map(|(_, bytes)| *bytes)).concat();
         rewritten.or_else(|| (found.len() < records.count).then(visible))
+    }
+
+    fn verdict(&self, slot: &Slot, record: &Record<'_>) -> Verdict {
+        let Some(giving_up) = &self.request.giving_up else { return Verdict::Deliver };
+        let earlier = slot.queue_state.in_flight_at(record.queue_offset as u64);
+        let failures = earlier.map_or(0, |earlier| earlier.attempts_after());
+        giving_up.decide(record.reconsume_times.saturating_add(failures), record.born_timestamp)
+    }
+
+    /// Leaves the messages that the consumer would give up on to [`super::revive`], which makes dead letters of them.
+    fn withhold_exhausted(&mut self, slot: &mut Slot, found: &mut Vec<RawRecord<'_>>) {
+        let exhausted = found.extract_if(.., |(record, _)| self.verdict(slot, record) == Verdict::DeadLetter);
+        for offset in Vec::from_iter(exhausted.map(|(record, _)| record.queue_offset as u64)) {
+            slot.queue_state.mark_exhausted(offset, self.params.now_ms);
+            slot.due_ms = 0;
+            // More messages may follow that no append will announce.
+            self.pass.is_held = true;
+        }
     }
 }
 

@@ -59,6 +59,9 @@ pub struct InFlight {
     /// The hash of its message group, if an orderly pop got it. Without one, it is ordered with all messages of its queue.
     #[serde(rename = "g", skip_serializing_if = "is_default")]
     pub message_group: Option<u32>,
+    /// Whether it was withheld to become a dead letter. Not saved, because the next pop would withhold it again.
+    #[serde(skip)]
+    pub is_exhausted: bool,
 }
 
 /// The parameters of a pop that affect the POP state.
@@ -238,6 +241,13 @@ impl QueueState {
             attempts
         };
         offsets.iter().map(inflight).collect()
+    }
+
+    /// Marks a message as in flight and expired, without a delivery.
+    pub fn mark_exhausted(&mut self, offset: u64, now_ms: i64) {
+        let attempts = self.unacked.get(&offset).map_or(0, InFlight::attempts_after);
+        let expired = InFlight { popped_ms: now_ms - 1, until_ms: now_ms, attempts, ..InFlight::default() };
+        self.set(offset, Some(InFlight { suspended: true, is_exhausted: true, ..expired }));
     }
 
     /// Reserves the queue for `holder` while the message at `offset`, which it has just popped or released, is invisible.

@@ -1,7 +1,8 @@
 //! The suspended pops and notifications of a broker, in order of arrival. [`crate::messaging::pop::polling`] explains
 //! how they are woken.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use parking_lot::Mutex;
 
@@ -13,12 +14,16 @@ use crate::base::wake::WakeHandle;
 #[derive(Default)]
 pub struct Polling {
     inner: Mutex<Inner>,
+    /// Whether `Inner::held` has any key, which lets a pop skip the lock.
+    has_held: AtomicBool,
 }
 
 #[derive(Default)]
 struct Inner {
     /// Keyed by `topic@group`.
     wait_lists: HashMap<String, HashMap<WaitParams, WaitList>>,
+    /// The keys with a request that has left a message to another consumer since it was last woken.
+    held: HashSet<String>,
     waiting: usize,
     last_number: u64,
 }
@@ -46,6 +51,12 @@ pub(crate) struct WaitPosition {
     pub key: String,
     pub params: WaitParams,
     pub number: Option<u64>,
+}
+
+impl Inner {
+    fn wake(&self, key: &str) {
+        self.wait_lists.get(key).into_iter().flat_map(HashMap::values).for_each(WaitList::wake_head);
+    }
 }
 
 impl WaitList {
@@ -80,8 +91,13 @@ impl Polling {
     /// Keeps a stalled connection from blocking its group: a head whose client does not read is never polled. Wakes
     /// each head. If it has not been polled by the next sweep, the requests of its connection leave the list until the
     /// connection recovers.
+    ///
+    /// Also wakes the held requests, because nothing else does when a member of their group leaves.
     pub fn sweep(&self) {
         let mut inner = self.inner.lock();
+        self.has_held.store(false, Relaxed);
+        std::mem::take(&mut inner.held).iter().for_each(|key| inner.wake(key));
+
         let head = |list: &WaitList| list.wake_handles.values().next().map(|head| head.key());
         for list in inner
             .wait_lists
@@ -102,14 +118,24 @@ impl Polling {
 
     /// Wakes a group's pops when messages became available without an append.
     pub(crate) fn wake(&self, topic: &str, group: &str) {
-        let key = offsets::key(topic, group);
-        self.inner
-            .lock()
-            .wait_lists
-            .get(&key)
-            .into_iter()
-            .flat_map(HashMap::values)
-            .for_each(WaitList::wake_head);
+        self.inner.lock().wake(&offsets::key(topic, group));
+    }
+
+    /// Records that a suspended request has left a message for now.
+    pub(crate) fn on_held(&self, position: &WaitPosition) {
+        if position.number.is_some() {
+            let mut inner = self.inner.lock();
+            inner.held.insert(position.key.clone());
+            self.has_held.store(true, Relaxed);
+        }
+    }
+
+    /// Wakes a group's pops if one of them is held.
+    pub(crate) fn wake_held(&self, topic: &str, group: &str) {
+        if self.has_held.load(Relaxed) {
+            let mut inner = self.inner.lock();
+            inner.held.take(&offsets::key(topic, group)).inspect(|key| inner.wake(key));
+        }
     }
 
     pub(crate) fn wake_all(&self) {

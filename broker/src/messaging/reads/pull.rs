@@ -18,6 +18,10 @@ pub struct Pull {
     pub offset: i64,
     /// Tag or expression filter.
     pub selector: Selector,
+    /// Which messages the consumer may have to leave to others.
+    pub sharing: Sharing,
+    /// The connection of the consumer.
+    pub connection: u64,
     /// Maximum time to suspend the pull. Zero disables long polling.
     pub suspend: Duration,
     /// The consumer's group.
@@ -32,4 +36,15 @@ pub struct Pull {
     pub max_messages: usize,
     /// Maximum bytes of records in the response, unless it has only one.
     pub max_bytes: usize,
+}
+
+/// How a pull depends on the filters of the other members of its group; see [`super::reserved`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Sharing {
+    /// It takes every message.
+    Unfiltered,
+    /// It has the filter with this digest.
+    Filtered(u64),
+    /// It reads the group's retry topic.
+    Retries,
 }

@@ -13,6 +13,7 @@ use protocol::message::{self, Decoded, Record};
 use remoting::transfers::{Allowance, MAX_SMALL_BYTES};
 use store::{Entry, Queue, ReadError, RoleGeneration};
 
+use super::reserved::Reserved;
 use super::selector::Selector;
 use crate::base::error::{Medium, ResponseError};
 use crate::catalog::state::Catalog;
@@ -39,6 +40,8 @@ pub struct Query<'a> {
     /// The first queue offset.
     pub from: u64,
     pub selector: &'a Selector,
+    /// The read ends before the first of these messages.
+    pub reserved: Option<&'a Reserved>,
     /// If set, the POP retries of all other groups are skipped.
     pub retries_of: Option<&'a str>,
     pub max_messages: usize,
@@ -75,6 +78,8 @@ pub struct Records {
     pub next: u64,
     /// Whether a wanted message was left out, for example because it is damaged or did not fit.
     pub is_cut: bool,
+    /// Whether the message at `next` is one of [`Query::reserved`].
+    pub is_reserved: bool,
     /// The physical offset of the last message that was scanned in the local log.
     pub last_physical: Option<u64>,
 }
@@ -220,7 +225,8 @@ impl<'a> QueueReader<'a> {
         let count = self.read_entries(entries, out)?;
         let Some(damaged) = entries.get(count) else { return Ok(selected) };
 
-        let intact = Records { count, next: damaged.queue_offset, is_cut: true, ..selected };
+        let intact =
+            Records { count, next: damaged.queue_offset, is_cut: true, is_reserved: false, ..selected };
         let records = out.split_off(body);
         out.truncate(begin);
         header(&intact, out);
@@ -322,13 +328,13 @@ impl Room {
 
 impl Records {
     fn none(next: u64) -> Records {
-        Records { count: 0, next, is_cut: false, last_physical: None }
+        Records { count: 0, next, is_cut: false, is_reserved: false, last_physical: None }
     }
 
     /// Describes the first `count` of `offsets`, which must not be empty.
     fn leading(offsets: &[u64], count: usize) -> Records {
         let next = offsets.get(count).copied().unwrap_or_else(|| offsets[count - 1] + 1);
-        Records { count, next, is_cut: count < offsets.len(), last_physical: None }
+        Records { count, is_cut: count < offsets.len(), ..Records::none(next) }
     }
 
     /// Decodes the bytes that the read has appended.

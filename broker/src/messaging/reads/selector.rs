@@ -35,6 +35,12 @@ impl Selector {
     /// Selects every message.
     pub const ALL: Selector = Selector { tags: TagFilter::All, expression: None };
 
+    /// Returns whether it selects every message.
+    #[inline]
+    pub fn is_all(&self) -> bool {
+        matches!(self, Selector { tags: TagFilter::All, expression: None })
+    }
+
     /// Returns whether a record that has no index entry passes the filter.
     pub fn matches(&self, record: &Record<'_>) -> bool {
         let passes = |expression: &Arc<Expression>| expression.matches(record.properties);
@@ -131,6 +137,9 @@ pub fn read(
     match kind {
         None | Some("" | "TAG") => {
             let tags = TagFilter::parse(expression).ok_or_else(|| parse_error("it names no tag"))?;
+            if tags != TagFilter::All {
+                check_tags(expression)?;
+            }
             Ok(Selector { tags, expression: None })
         }
         Some("SQL92") if expressions.enabled => {
@@ -147,6 +156,25 @@ pub fn read(
             Err(ResponseError::failed(remark))
         }
     }
+}
+
+/// Rejects a filter whose author cannot have meant tags. It would skip the messages that they want.
+fn check_tags(expression: &str) -> Result<(), ResponseError> {
+    for tag in expression.split("||").map(str::trim) {
+        let is_phrase = tag.contains([' ', '\'']);
+        let remedy = if tag == "*" {
+            "must stand alone"
+        } else if is_phrase && Program::compile(tag).is_ok() {
+            "is a condition, not a tag; subscribe with an SQL92 selector, such as MessageSelector.bySql"
+        } else if tag.contains('|') || (is_phrase && tag.split(' ').any(|word| ["&&", "OR"].contains(&word)))
+        {
+            "is not one tag; separate tags with ||"
+        } else {
+            continue;
+        };
+        return Err(parse_error(format!("`{tag:.80}` {remedy}")));
+    }
+    Ok(())
 }
 
 /// Returns the name of an expression type that [`read`] has accepted.

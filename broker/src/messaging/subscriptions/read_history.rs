@@ -4,6 +4,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::Instant;
 
 use protocol::bodies::heartbeat::{HeartbeatData, MessageModel};
 use protocol::bodies::read_history::{Filter, Gap, GapCause, ReadHistory};
@@ -25,7 +26,7 @@ pub struct PullStart<'a> {
     pub filter: FilterText<'a>,
 }
 
-/// Records the filters of a heartbeat. A client applies its own tags to what the broker has selected for its group.
+/// Records the filters of a heartbeat.
 pub fn on_heartbeat(catalog: &Catalog, heartbeat: &HeartbeatData) {
     for consumer in &heartbeat.consumer_data_set {
         let group = &consumer.group_name;
@@ -44,6 +45,18 @@ pub fn on_heartbeat(catalog: &Catalog, heartbeat: &HeartbeatData) {
     }
 }
 
+/// Makes the filters of the groups whose members differed count until those members have had time to connect. A broker
+/// that has just started or become the master would otherwise let the first one skip the messages of the others.
+pub fn expect_consumers(catalog: &Catalog) {
+    let now = Instant::now();
+    for (key, filters) in catalog.offsets.subscriptions.differing_filters() {
+        let Some((topic, group)) = key.rsplit_once('@') else { continue };
+        for Filter { kind, expression } in &filters {
+            catalog.clients.expect_filter(group, topic, FilterText { kind, expression }, now);
+        }
+    }
+}
+
 /// Records that a consumer reads a topic with a filter.
 #[cold]
 pub fn on_filter(catalog: &Catalog, group: &str, topic: &str, filter: FilterText<'_>) {
@@ -54,11 +67,13 @@ pub fn on_filter(catalog: &Catalog, group: &str, topic: &str, filter: FilterText
 }
 
 /// Records a pull, before the offset that it commits is stored. Returns the reader that its response must advance.
+/// `on_first` runs first if the group has no reader in the queue.
 pub fn on_pull(
     catalog: &Catalog,
     group: &str,
     queue: &Arc<Queue>,
     pull: &PullStart<'_>,
+    on_first: impl FnOnce(),
 ) -> Option<Arc<Reader>> {
     if !catalog.role.is_master() {
         return None;
@@ -69,6 +84,7 @@ pub fn on_pull(
         Some(reader) => reader,
         None if is_system_group(group) => return None,
         None => {
+            on_first();
             let reader = catalog.readers.create(group, queue, generation, catalog.config.max_offsets);
             let history = catalog.offsets.subscriptions.get(group, &queue.topic).and_then(|it| it.history);
             reader.skipped_to.fetch_max(history.map_or(0, |it| it.skipped_to(queue.id)), Relaxed);

@@ -1,9 +1,8 @@
-//! Sends transaction checks to producers in periodic rounds. With `transactionCheckMax`, discards half messages that
+//! Sends transaction checks to producers when they are due. With `transactionCheckMax`, discards half messages that
 //! stay unresolved.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use protocol::codes::RequestCode;
@@ -18,17 +17,20 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 use tracing::warn;
 
-use super::open::{CheckLimits, Open, Overdue, RoundPlan};
+use super::open::{CheckLimits, Half, Schedule};
+use super::recipient::Relation;
 use super::resolve::Resolution;
 use super::{TransactionContext, forward, half, origin, superseded};
 use crate::base::clock::{blocking, now_ms};
-use crate::catalog::tables::clients::SendOutcome;
+use crate::catalog::tables::clients::{Producer, SendOutcome};
 use crate::log::peers::Peers;
 use crate::log::writes::copy::{copy_to, encode_copy};
 use crate::messaging::schedule::pending;
 
-/// Interval for reading new half messages while transactions are open.
+/// Interval for reading new half messages and for looking for due ones, while transactions are open.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// Further time between two attempts while a broker group does not respond. Each asks about all due half messages.
+const UNREACHABLE_PAUSE: Duration = Duration::from_secs(4);
 /// Checks are sent in this many batches per second.
 const BATCHES_PER_SECOND: usize = 10;
 /// Pause between two batches of checks.
@@ -50,7 +52,6 @@ pub async fn run(
 }
 
 async fn check(context: &TransactionContext, peers: &Peers, generation: RoleGeneration) {
-    let inherited_end = context.store.written();
     while let Err(e) = blocking(|| context.transactions.begin_generation(context, generation)) {
         if context.store.role_generation() != generation {
             return;
@@ -60,16 +61,10 @@ async fn check(context: &TransactionContext, peers: &Peers, generation: RoleGene
     }
 
     let interval = context.config.transactions.check_interval;
-    let next_round =
-        || context.transactions.next_round.store(now_ms() + interval.as_millis() as i64, Relaxed);
-    next_round();
-
-    let overdue = Overdue { inherited_end, interval_ms: interval.as_millis() as i64 };
-    let began = Instant::now();
-    let mut last_round = began;
     let mut turn = 0;
     let mut is_failing = false;
     let mut is_copying_failing = false;
+    let mut was_waiting = false;
     while let Some(polled) = blocking(|| context.transactions.poll(context, now_ms())) {
         match polled {
             Ok(Some(halves)) => {
@@ -97,44 +92,44 @@ async fn check(context: &TransactionContext, peers: &Peers, generation: RoleGene
         }
         is_copying_failing = copied.is_err();
 
-        // A new master does not wait for its first interval, or repeated failovers would postpone checks without end.
-        // Producers connect to it one by one, so it tries again until the interval is over.
-        let is_regular = last_round.elapsed() >= interval;
-        let mut round = if is_regular {
-            blocking(|| Round::begin(context, now_ms(), turn))
-        } else if began.elapsed() < interval {
-            blocking(|| Round::begin_overdue(context, now_ms(), turn, overdue))
-        } else {
-            continue;
-        };
+        let mut round = blocking(|| Round::begin(context, now_ms(), turn));
+        let halves = round.halves();
+        if !halves.is_empty() {
+            let unreachable = superseded::end_resolved_elsewhere(context, peers, &halves).await.err();
+            if let Some(group) = unreachable.as_ref().filter(|_| !was_waiting) {
+                warn!(
+                    "transaction checks wait for {group}, which may have the producer's decision and does not respond"
+                );
+            }
+            was_waiting = unreachable.is_some();
+            if was_waiting {
+                sleep(UNREACHABLE_PAUSE.min(interval)).await;
+                continue;
+            }
+        }
 
-        superseded::end_resolved_elsewhere(context, peers, round.halves()).await;
         while blocking(|| round.send_batch(context)) {
             sleep(BATCH_INTERVAL).await;
         }
-        let has_sent = round.turn != turn;
         turn = round.turn;
         blocking(|| round.end(context));
-
-        // Count from the end of the round, so that the last producer checked gets a full interval to respond.
-        if is_regular || has_sent {
-            last_round = Instant::now();
-            next_round();
-        }
     }
 }
 
-/// Returns the limits after which a half message is discarded, if `transactionCheckMax` is set.
-pub(super) fn limits(context: &TransactionContext) -> Option<CheckLimits> {
-    let max_checks = context.config.transactions.check_max;
+/// Returns the settings that time the checks.
+pub(super) fn schedule(context: &TransactionContext) -> Schedule {
+    let settings = &context.config.transactions;
     let max_age_ms = context.live.load().retention(&context.config.delete_when).reserved_ms;
-    (max_checks > 0).then_some(CheckLimits { max_checks, max_age_ms })
+    let limits =
+        (settings.check_max > 0).then_some(CheckLimits { max_checks: settings.check_max, max_age_ms });
+    Schedule { interval_ms: settings.check_interval.as_millis() as i64, limits }
 }
 
 /// One round of checks for all due half messages, sent in batches.
 pub struct Round {
     now_ms: i64,
-    limits: Option<CheckLimits>,
+    began: Instant,
+    schedule: Schedule,
     /// Physical offsets of the half messages still to check.
     to_check: VecDeque<u64>,
     /// Half messages to discard at the end of the round.
@@ -152,32 +147,19 @@ pub struct Round {
 impl Round {
     /// Plans a round. `turn` is the number of checks sent in earlier rounds.
     pub fn begin(context: &TransactionContext, now_ms: i64, turn: usize) -> Round {
-        Round::plan(context, now_ms, turn, |open, limits| open.plan_round(now_ms, limits))
-    }
-
-    /// Plans a round with only the checks that a new master owes, to producer groups that are connected.
-    fn begin_overdue(context: &TransactionContext, now_ms: i64, turn: usize, overdue: Overdue) -> Round {
+        let schedule = schedule(context);
         let is_connected = |group: &str| context.clients.has_producers(group);
-        Round::plan(context, now_ms, turn, |open, limits| {
-            open.plan_overdue(now_ms, limits, overdue, is_connected)
-        })
-    }
-
-    fn plan(
-        context: &TransactionContext,
-        now_ms: i64,
-        turn: usize,
-        plan: impl FnOnce(&mut Open, Option<CheckLimits>) -> RoundPlan,
-    ) -> Round {
-        let limits = limits(context);
 
         // The round counts for every half message that is due, so read the newest ones too. The next poll logs an error.
         let _ = context.transactions.with_open(context, |_| ());
-        let planned = context.transactions.with_loaded(|open| plan(open, limits)).unwrap_or_default();
+        let planned =
+            context.transactions.with_loaded(|open| open.plan_round(now_ms, schedule, is_connected));
+        let planned = planned.unwrap_or_default();
 
         let round = Round {
             now_ms,
-            limits,
+            began: Instant::now(),
+            schedule,
             to_check: planned.to_check.into(),
             to_discard: planned.to_discard,
             reached: HashSet::new(),
@@ -201,7 +183,9 @@ impl Round {
         let mut sent = 0;
         let mut postponed = Vec::new();
         // Once a group is busy or offline, its other half messages need not be read.
-        let mut skipped: HashMap<Arc<str>, SendOutcome> = HashMap::new();
+        let mut skipped: HashMap<Arc<str>, SendOutcome<Relation>> = HashMap::new();
+        // In a long round, the last producer still gets a full interval to respond.
+        let sent_ms = self.now_ms + self.began.elapsed().as_secs() as i64 * 1000;
 
         while sent < batch_size
             && let Some(physical) = self.to_check.pop_front()
@@ -209,12 +193,12 @@ impl Round {
             // It may have been resolved in the meantime.
             let Some(group) = context.transactions.group_of(physical) else { continue };
             let known = skipped.get(&group).copied();
-            let Some(outcome) = known.or_else(|| send_check(context, &group, physical, self.turn)) else {
+            let Some(outcome) = known.or_else(|| send_check(context, physical, self.turn, sent_ms)) else {
                 continue;
             };
 
             match outcome {
-                SendOutcome::Sent => {
+                SendOutcome::Sent(_) => {
                     sent += 1;
                     self.turn = self.turn.wrapping_add(1);
                     self.reached.insert(group);
@@ -244,7 +228,7 @@ impl Round {
             .extend(self.to_check.iter().filter_map(|physical| context.transactions.group_of(*physical)));
         // Otherwise a half message could be discarded without ever being checked.
         self.reached.retain(|group| !self.missed.contains(group));
-        context.transactions.on_checked(self.reached, self.now_ms, self.limits);
+        context.transactions.on_checked(self.reached, self.now_ms, self.schedule);
 
         let mut failure = None;
         for physical in self.to_discard {
@@ -259,10 +243,10 @@ impl Round {
 /// Sends a check for a half message to a producer of the group. Returns `None` if it is resolved or cannot be read.
 pub(super) fn send_check(
     context: &TransactionContext,
-    group: &str,
     physical: u64,
     turn: usize,
-) -> Option<SendOutcome> {
+    now_ms: i64,
+) -> Option<SendOutcome<Relation>> {
     let bytes = context.store.read_record(physical).ok()?;
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return None };
     // The answer then finds the half message even if it is copied forward in between.
@@ -275,9 +259,10 @@ pub(super) fn send_check(
         return None;
     }
 
-    let number = context.transactions.with_loaded(|open| open.begin_check(physical))??;
+    let Half { group, checks, .. } =
+        context.transactions.with_loaded(|open| open.get(physical).cloned())??;
     let properties = origin::strip(record.properties);
-    let properties = half::for_clients(&properties, number);
+    let properties = half::for_clients(&properties, checks.count + 1);
     // The producer gets the message as if it were in its target topic.
     let mut half = Vec::new();
     encode_copy(
@@ -298,15 +283,32 @@ pub(super) fn send_check(
     };
 
     let head = CommandHead::request(Serialization::Json, RequestCode::CHECK_TRANSACTION_STATE.0, 0).oneway();
-    let is_allowed = |connection| context.callers.may_check_transaction(&context.access, connection, topic);
-    let outcome = context
-        .clients
-        .send_to_producer(group, turn, is_allowed, |out| frame::encode(out, &head, &request, &half));
+    let encode = |out: &mut Vec<u8>| frame::encode(out, &head, &request, &half);
 
-    if !matches!(outcome, SendOutcome::Sent) {
-        context.transactions.with_loaded(|open| open.cancel_check(physical));
-    }
-    Some(outcome)
+    // Under the lock, because the response may arrive at once.
+    context.transactions.with_loaded(|open| {
+        let send = |first: Relation| {
+            let rank = |producer: Producer<'_>| {
+                let is_allowed =
+                    context.callers.may_check_transaction(&context.access, producer.connection, topic);
+                is_allowed.then(|| open.sent_topics.relation(&record, producer).max(first))
+            };
+            context.clients.send_to_producer(&group, turn, rank, encode)
+        };
+
+        // A sender that does not answer, or does not even read, takes turns with the other instances.
+        let is_silent = checks.recipient.is_some() && !checks.is_answered;
+        let outcome = match send(if is_silent { Relation::SameApplication } else { Relation::Sender }) {
+            SendOutcome::Busy => send(Relation::SameApplication),
+            outcome => outcome,
+        };
+        match outcome {
+            SendOutcome::Sent(recipient) => open.on_sent(physical, recipient, now_ms),
+            SendOutcome::Forbidden => open.on_forbidden(physical),
+            SendOutcome::Busy | SendOutcome::NoMembers => {}
+        }
+        outcome
+    })
 }
 
 #[cfg(test)]
@@ -326,7 +328,7 @@ mod tests {
     /// Returns a broker with half messages of 60,000 bytes, of which a connection buffers only a few, and their
     /// producer's mailbox.
     fn open_with_halves(dir: &std::path::Path) -> (Arc<Broker>, Arc<Mailbox>) {
-        let broker = open_with(dir, &[("transactionCheckMax", "15")]);
+        let broker = open_with(dir, &[("transactionCheckMax", "15"), ("transactionCheckInterval", "10")]);
         let mailbox = Arc::<Mailbox>::default();
         broker.transactions.begin_generation(&broker, broker.store.role_generation()).unwrap();
         (0..HALVES).for_each(|_| put_half(&broker, &"x".repeat(60_000)));
@@ -383,6 +385,7 @@ mod tests {
         put_half_with(&broker, "due", "CHECK_IMMUNITY_TIME_IN_SECONDS\u{1}0");
         for expected in ["1", "2", "3"] {
             assert_eq!(check_numbers(&broker, &mailbox, -1).last().unwrap(), expected);
+            std::thread::sleep(broker.config.transactions.check_interval);
             broker.transactions.end_generation(&broker);
             broker.transactions.begin_generation(&broker, broker.store.role_generation()).unwrap();
         }

@@ -1,10 +1,12 @@
 //! Java's formats for half messages and for op records, which list the resolved ones. No I/O.
 
 use std::borrow::Cow;
+use std::time::Duration;
 
 use protocol::properties::{self, MAX_PROPERTIES, names};
 
 use crate::messaging::schedule::pending;
+use crate::messaging::timer;
 
 /// Property that numbers the checks of a half message. Only a Java broker stores it in the half message.
 const CHECK_TIMES: &str = "TRANSACTION_CHECK_TIMES";
@@ -13,8 +15,8 @@ const MAX_SENDER: usize = 255;
 /// Tag of op records.
 pub const OP_TAG: &str = "d";
 
-/// Returns the properties of a half message, including its target topic and queue. As in Java, a delay level is
-/// ignored.
+/// Returns the properties of a half message, including its target topic and queue. A delay level must have been
+/// converted to a timer.
 pub fn properties(topic: &str, queue_id: u32, given: &str) -> String {
     let mut text = pending::without_delay(given);
     // A consumer may forward a committed message with all its properties.
@@ -28,6 +30,13 @@ pub fn properties(topic: &str, queue_id: u32, given: &str) -> String {
     properties::push(&mut text, names::REAL_TOPIC, topic);
     properties::push(&mut text, names::REAL_QUEUE_ID, &queue_id.to_string());
     text
+}
+
+/// Returns the time before which a committed message is not delivered, if its producer has named one. A delay counts from
+/// the send.
+pub fn delivery_time(half: &str, stored_ms: i64) -> Option<i64> {
+    // The send has checked the maximum.
+    timer::record::requested_time(half, stored_ms, Duration::from_secs(u32::MAX.into())).ok()?
 }
 
 /// Returns the properties of a half message without Java's check counter.

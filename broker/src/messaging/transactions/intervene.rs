@@ -20,7 +20,7 @@ use crate::log::writes::copy::copy_to;
 use crate::messaging::reads::by_offset;
 use crate::messaging::schedule::pending;
 
-/// Restarts the checks and sends one immediately, without waiting for the next round. Blocks on disk I/O.
+/// Restarts the checks and sends one immediately. Blocks on disk I/O.
 ///
 /// # Errors
 /// The id is not that of a half message, or the transaction is already resolved.
@@ -34,9 +34,7 @@ pub fn resume(
         return Err(not_open(physical));
     }
 
-    if let Some(group) = context.transactions.group_of(physical) {
-        checks::send_check(context, &group, physical, 0);
-    }
+    checks::send_check(context, physical, 0, now_ms());
     Ok(ack_condition)
 }
 

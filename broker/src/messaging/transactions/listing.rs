@@ -1,7 +1,6 @@
 //! Listings of open transactions: their age and checks for administrators, and their senders for proxies.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::sync::atomic::Ordering;
 
 use protocol::bodies::open_transactions::{OpenTransaction, OpenTransactions, OpenTransactionsOfGroup};
 use protocol::bodies::proxied::UnregisteredSenders;
@@ -9,7 +8,7 @@ use protocol::message::{self, Decoded};
 use protocol::properties::{self, names};
 use protocol::requests::GetOpenTransactions;
 
-use super::open::{Half, Open, next_check};
+use super::open::{Half, Open};
 use super::{TransactionContext, checks};
 use crate::base::clock::now_ms;
 use crate::base::error::ResponseError;
@@ -28,19 +27,15 @@ pub fn list(
 ) -> Result<OpenTransactions, ResponseError> {
     let settings = &context.config.transactions;
     let from = u64::try_from(r.from).unwrap_or(0);
-    let next_round = context.transactions.next_round.load(Ordering::Relaxed).max(now_ms());
-    let interval_ms = settings.check_interval.as_millis() as i64;
-    let limits = checks::limits(context);
-    let check = |half: &Half| {
-        let first_round = next_round + half.rounds_to_wait(limits) as i64 * interval_ms;
-        next_check(half.due, first_round, interval_ms)
-    };
+    let now_ms = now_ms();
+    let schedule = checks::schedule(context);
+    let check = |half: &Half| half.next_check_ms(schedule).max(now_ms);
     let is_wanted = |half: &Half| r.producer_group.as_deref().is_none_or(|group| *half.group == *group);
     let limit = usize::try_from(r.max_num).unwrap_or(0).min(MAX_LISTED);
 
     let (mut groups, listed) = context.transactions.with_open(context, |open| {
         let listed = open.halves_from(from).filter(|(_, half)| is_wanted(half)).take(limit);
-        let listed: Vec<_> = listed.map(|(at, half)| (at, half.clone(), open.check_count(half))).collect();
+        let listed: Vec<_> = listed.map(|(at, half)| (at, half.clone())).collect();
         (count(open, check), listed)
     })?;
 
@@ -49,8 +44,8 @@ pub fn list(
         counted.producers = connected.map_or(0, |connected| connected.connection_set.len() as i64);
     }
 
-    let describe = |(physical, half, check_count): (u64, Half, usize)| OpenTransaction {
-        asked: check_count as i64,
+    let describe = |(physical, half): (u64, Half)| OpenTransaction {
+        asked: half.checks.count as i64,
         next_check: check(&half),
         physical_offset: physical as i64,
         producer_group: half.group.to_string(),
@@ -87,7 +82,7 @@ fn count(open: &Open, check: impl Fn(&Half) -> i64) -> BTreeMap<String, OpenTran
         let counted = groups.entry(&half.group).or_default();
         // A half message that was copied forward is older than its place in the log.
         if counted.open == 0 || half.stored_at < counted.stored_at {
-            counted.asked = open.check_count(half) as i64;
+            counted.asked = half.checks.count as i64;
             counted.next_check = check(half);
             counted.stored_at = half.stored_at;
         }

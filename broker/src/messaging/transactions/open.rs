@@ -1,8 +1,9 @@
 //! Tracks unresolved half messages and decides, given the time, which to check and, if there is a check limit, which to
 //! discard. No I/O.
 //!
-//! A check writes nothing to the log. A *round* checks every half message that is due, so a half message's check count
-//! is the number of rounds that reached its group since it became due.
+//! Each half message has its own time for the next check. A check writes nothing to the log. Instead, a checkpoint has
+//! the times of each producer group's *rounds*, one per interval in which the group got its checks. A new master counts
+//! the rounds since a half message became due as its checks.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -13,6 +14,7 @@ use remoting::shares::{self, Exceeded, Shares};
 use super::copies::{Identity, Key};
 use super::origin::Origin;
 use super::proxied::ProxiedHalves;
+use super::recipient::{Relation, SentTopics};
 use crate::base::share::{Holder, Share};
 
 /// Maximum number of topics whose sender is remembered. A sender is needed only until its half message is read.
@@ -23,8 +25,8 @@ const MAX_COPIES: usize = 64;
 
 /// Without a check limit, the time between two checks doubles from this check on.
 const REGULAR_CHECKS: usize = 15;
-/// The longest time between two checks, in rounds.
-const MAX_ROUNDS_PER_CHECK: usize = 20;
+/// The longest time between two checks, in intervals.
+const MAX_INTERVALS: usize = 20;
 
 /// A half message.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,15 +45,23 @@ pub struct Half {
     pub identity: Option<Identity>,
     /// Whose share of the limit it uses.
     pub holder: Holder,
-    /// Rounds of this role generation that tried to check it, whether or not a producer was connected.
-    pub attempts: usize,
-    /// The number of its last check in this role generation, or 0. Unlike the rounds, it includes a round that is in
-    /// progress or that reached only some half messages of the group.
-    pub last_check: usize,
-    /// Rounds that have passed it over since its last check.
-    pub idle_rounds: usize,
+    pub checks: Checks,
     /// By how much `stored_at` and `due` were moved back because the record's store time lay in the future.
     pub corrected_ms: i64,
+}
+
+/// The checks of a half message so far.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Checks {
+    pub count: usize,
+    /// Attempts in this role generation, one per interval at most, whether or not a producer was connected.
+    attempts: usize,
+    attempted_ms: Option<i64>,
+    /// Whether the last attempt has not reached a producer yet.
+    is_owed: bool,
+    /// Who has got the last check.
+    pub recipient: Option<Relation>,
+    pub is_answered: bool,
 }
 
 impl Half {
@@ -60,9 +70,15 @@ impl Half {
         self.group.len().div_ceil(MAX_GROUP).max(1)
     }
 
-    /// Returns how many more rounds will pass it over.
-    pub fn rounds_to_wait(&self, limits: Option<CheckLimits>) -> usize {
-        rounds_per_check(self.last_check, limits).saturating_sub(self.idle_rounds + 1)
+    /// Returns when it is checked next, if a producer is connected.
+    pub fn next_check_ms(&self, schedule: Schedule) -> i64 {
+        if self.checks.is_owed { self.due } else { self.next_attempt_ms(schedule) }
+    }
+
+    fn next_attempt_ms(&self, schedule: Schedule) -> i64 {
+        let doublings = (self.checks.count + 1).saturating_sub(REGULAR_CHECKS).min(MAX_INTERVALS);
+        let intervals = if schedule.limits.is_some() { 1 } else { MAX_INTERVALS.min(1 << doublings) };
+        self.checks.attempted_ms.map_or(self.due, |at_ms| at_ms + intervals as i64 * schedule.interval_ms)
     }
 
     /// Moves the store time back to `now_ms` if it is in the future. An earlier correction is undone: that clock may
@@ -72,6 +88,7 @@ impl Half {
         let by_ms = std::mem::replace(&mut self.corrected_ms, ahead_ms) - ahead_ms;
         self.stored_at += by_ms;
         self.due = self.due.saturating_add(by_ms);
+        self.checks.attempted_ms = self.checks.attempted_ms.map(|at_ms| at_ms.min(now_ms));
     }
 }
 
@@ -80,32 +97,15 @@ impl Half {
 pub struct CheckLimits {
     /// Maximum number of checks per message.
     pub max_checks: usize,
-    /// Age in ms after which rounds count towards the limit even if no producer was connected.
+    /// Age in ms after which attempts count towards the limit even if no producer was connected.
     pub max_age_ms: i64,
 }
 
-/// Returns how many rounds after its last check a half message gets the next one.
-fn rounds_per_check(last_check: usize, limits: Option<CheckLimits>) -> usize {
-    if limits.is_some() {
-        return 1;
-    }
-    let doublings = (last_check + 1).saturating_sub(REGULAR_CHECKS).min(MAX_ROUNDS_PER_CHECK);
-    MAX_ROUNDS_PER_CHECK.min(1 << doublings)
-}
-
-/// Selects the checks that a new master does not postpone to its first regular round.
+/// The settings that time the checks.
 #[derive(Debug, Clone, Copy)]
-pub struct Overdue {
-    /// The end of the log when this broker became the master.
-    pub inherited_end: u64,
-    /// The time between two rounds.
+pub struct Schedule {
     pub interval_ms: i64,
-}
-
-/// Returns the time of the first round at or after `due`.
-pub fn next_check(due: i64, next_round: i64, interval_ms: i64) -> i64 {
-    let rounds = (due - next_round).max(0).unsigned_abs().div_ceil(interval_ms.max(1).unsigned_abs());
-    next_round.saturating_add((rounds as i64).saturating_mul(interval_ms))
+    pub limits: Option<CheckLimits>,
 }
 
 /// The work of one round of checks.
@@ -131,6 +131,7 @@ pub struct Open {
     rounds: HashMap<Arc<str>, Vec<i64>>,
     /// The half messages of gRPC clients, including those being resolved.
     pub proxied: ProxiedHalves,
+    pub sent_topics: SentTopics,
     /// The weight of the half messages of each holder, including those being resolved.
     shares: Shares<Holder>,
     /// The user that last sent a half message to each topic. Half messages are read back from the log, which has no users.
@@ -174,7 +175,15 @@ impl Open {
     }
 
     /// Adds an unresolved half message.
-    pub fn insert(&mut self, physical: u64, half: Half) {
+    pub fn insert(&mut self, physical: u64, mut half: Half) {
+        let mut rounds =
+            self.rounds.get(&half.group).into_iter().flatten().filter(|at_ms| **at_ms >= half.due);
+        half.checks = Checks {
+            count: rounds.clone().count(),
+            attempted_ms: rounds.next_back().copied(),
+            ..Checks::default()
+        };
+
         self.shares.add(half.holder, half.weight());
         self.by_key.extend(half.identity.map(|identity| (identity.key, physical)));
         if half.origin.physical != physical {
@@ -260,36 +269,34 @@ impl Open {
         self.halves.range(physical..).map(|(physical, half)| (*physical, half))
     }
 
-    /// Returns the number of checks of a half message.
-    pub fn check_count(&self, half: &Half) -> usize {
-        count_checks(&self.rounds, half).max(half.last_check)
+    /// Records that a producer has got a check.
+    pub fn on_sent(&mut self, physical: u64, recipient: Relation, now_ms: i64) {
+        let Some(Half { checks, .. }) = self.halves.get_mut(&physical) else { return };
+        *checks = Checks {
+            count: checks.count + 1,
+            attempts: checks.attempts,
+            attempted_ms: Some(now_ms),
+            is_owed: false,
+            recipient: Some(recipient),
+            is_answered: false,
+        };
     }
 
-    /// Counts a check before it is sent, because the response may arrive at once. Returns its number, from 1.
-    pub fn begin_check(&mut self, physical: u64) -> Option<usize> {
-        let number = self.check_count(self.get(physical)?) + 1;
-        let half = self.halves.get_mut(&physical)?;
-        half.last_check = number;
-        half.idle_rounds = 0;
-        Some(number)
+    /// Records that no connected producer may get the check, so that it is tried again only after an interval.
+    pub fn on_forbidden(&mut self, physical: u64) {
+        self.halves.get_mut(&physical).into_iter().for_each(|half| half.checks.is_owed = false);
     }
 
-    /// Reverts [`Open::begin_check`] for a check that could not be sent.
-    pub fn cancel_check(&mut self, physical: u64) {
-        if let Some(half) = self.halves.get_mut(&physical) {
-            half.last_check = half.last_check.saturating_sub(1);
-            half.idle_rounds = MAX_ROUNDS_PER_CHECK;
-        }
+    /// Records that the recipient of the last check has answered it without a decision.
+    pub fn on_answered(&mut self, physical: u64) {
+        self.halves.get_mut(&physical).into_iter().for_each(|half| half.checks.is_answered = true);
     }
 
     /// Resets the checks of a half message as if it had just become due. Returns whether it is open.
     pub fn restart_checks(&mut self, physical: u64, now_ms: i64) -> bool {
         let Some(half) = self.halves.get_mut(&physical) else { return false };
-
-        // Add 1, so that a round in this same millisecond does not count.
-        half.due = now_ms + 1;
-        half.attempts = 0;
-        half.last_check = 0;
+        half.due = now_ms;
+        half.checks = Checks::default();
         true
     }
 
@@ -330,85 +337,67 @@ impl Open {
         [first, first_resolving].into_iter().flatten().min()
     }
 
-    /// Decides which half messages to check and which to discard.
-    pub fn plan_round(&mut self, now_ms: i64, limits: Option<CheckLimits>) -> RoundPlan {
+    /// Decides which half messages to check now, and which to discard. One whose check is owed waits for a producer.
+    pub fn plan_round(
+        &mut self,
+        now_ms: i64,
+        schedule: Schedule,
+        is_connected: impl Fn(&str) -> bool,
+    ) -> RoundPlan {
         let mut round = RoundPlan::default();
+        let mut connected: HashMap<Arc<str>, bool> = HashMap::new();
         for (physical, half) in self.halves.iter_mut().filter(|(_, half)| half.due <= now_ms) {
-            if half.rounds_to_wait(limits) > 0 {
-                half.idle_rounds += 1;
+            if now_ms < half.next_attempt_ms(schedule) {
+                let is_owed = half.checks.is_owed
+                    && *connected.entry(half.group.clone()).or_insert_with(|| is_connected(&half.group));
+                round.to_check.extend(is_owed.then_some(*physical));
                 continue;
             }
 
-            let should_discard = limits.is_some_and(|limits| {
+            let checks = &mut half.checks;
+            let should_discard = schedule.limits.is_some_and(|limits| {
                 // Age alone is not enough, because the clock may be wrong.
                 let is_abandoned =
-                    now_ms - half.stored_at > limits.max_age_ms && half.attempts >= limits.max_checks;
-                is_abandoned || count_checks(&self.rounds, half) >= limits.max_checks
+                    now_ms - half.stored_at > limits.max_age_ms && checks.attempts >= limits.max_checks;
+                is_abandoned || checks.count >= limits.max_checks
             });
-            half.attempts += 1;
+            checks.attempts += 1;
+            checks.attempted_ms = Some(now_ms);
+            checks.is_owed = !should_discard;
             if should_discard { round.to_discard.push(*physical) } else { round.to_check.push(*physical) }
         }
         round
     }
 
-    /// Plans the checks that a new master owes at once: for the connected producer groups that have an inherited half
-    /// message that is due, and have had no round within the interval. Such a round discards nothing.
-    pub fn plan_overdue(
-        &self,
-        now_ms: i64,
-        limits: Option<CheckLimits>,
-        overdue: Overdue,
-        is_connected: impl Fn(&str) -> bool,
-    ) -> RoundPlan {
-        let was_checked = |half: &Half| {
-            let last = self.rounds.get(&half.group).and_then(|times| times.last());
-            last.is_some_and(|last| now_ms - last < overdue.interval_ms)
-        };
-
-        // A round counts for all due half messages of a group, so it has to check them all.
-        let is_due = |half: &Half| {
-            half.due <= now_ms
-                && limits.is_none_or(|limits| count_checks(&self.rounds, half) < limits.max_checks)
-        };
-        let inherited = self.halves.range(..overdue.inherited_end).map(|(_, half)| half);
-        let mut groups: BTreeSet<&str> =
-            inherited.filter(|half| is_due(half) && !was_checked(half)).map(|half| &*half.group).collect();
-        groups.retain(|group| is_connected(group));
-
-        let to_check = self.halves.iter().filter(|(_, half)| is_due(half) && groups.contains(&*half.group));
-        RoundPlan { to_check: to_check.map(|(physical, _)| *physical).collect(), to_discard: Vec::new() }
-    }
-
     /// Records a round for the groups that received their checks, and drops groups without open transactions.
-    pub fn on_checked(
-        &mut self,
-        groups: impl Iterator<Item = Arc<str>>,
-        now_ms: i64,
-        limits: Option<CheckLimits>,
-    ) {
-        let max_rounds = limits.map_or(REGULAR_CHECKS, |limits| limits.max_checks);
+    pub fn on_checked(&mut self, groups: impl Iterator<Item = Arc<str>>, now_ms: i64, schedule: Schedule) {
+        let max_rounds = schedule.limits.map_or(REGULAR_CHECKS, |limits| limits.max_checks);
         for group in groups {
             let times = self.rounds.entry(group).or_default();
-            times.push(now_ms);
+            if times.last().is_none_or(|last_ms| now_ms - last_ms >= schedule.interval_ms) {
+                times.push(now_ms);
+            }
             let old = times.len().saturating_sub(max_rounds);
             times.drain(..old);
         }
 
         let halves = self.halves.values().chain(self.resolving.values().map(|(half, _)| half));
-        let groups: std::collections::HashSet<_> = halves.map(|half| half.group.clone()).collect();
-        self.rounds.retain(|group, _| groups.contains(group));
+        let mut unused = std::mem::take(&mut self.rounds);
+        for half in halves {
+            self.rounds.extend(unused.remove_entry(&half.group));
+            if unused.is_empty() {
+                break;
+            }
+        }
     }
-}
-
-fn count_checks(rounds: &HashMap<Arc<str>, Vec<i64>>, half: &Half) -> usize {
-    rounds.get(&half.group).map_or(0, |times| times.iter().filter(|at| **at >= half.due).count())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const LIMITS: Option<CheckLimits> = Some(CheckLimits { max_checks: 2, max_age_ms: 1000 });
+    const LIMITED: Schedule =
+        Schedule { interval_ms: 30, limits: Some(CheckLimits { max_checks: 2, max_age_ms: 1000 }) };
 
     fn half(offset: u64, due: i64, group: &str) -> Half {
         Half {
@@ -419,9 +408,7 @@ mod tests {
             group: group.into(),
             identity: None,
             holder: Holder::default(),
-            attempts: 0,
-            last_check: 0,
-            idle_rounds: 0,
+            checks: Checks::default(),
             corrected_ms: 0,
         }
     }
@@ -453,23 +440,51 @@ mod tests {
         assert_eq!(open.shares.used(), 0);
     }
 
+    /// Runs a round in which every check reaches a producer.
+    fn round(open: &mut Open, now_ms: i64, schedule: Schedule) -> RoundPlan {
+        let plan = open.plan_round(now_ms, schedule, |_| true);
+        plan.to_check.iter().for_each(|physical| open.on_sent(*physical, Relation::Sender, now_ms));
+        let groups =
+            Vec::from_iter(plan.to_check.iter().map(|physical| open.get(*physical).unwrap().group.clone()));
+        open.on_checked(groups.into_iter(), now_ms, schedule);
+        plan
+    }
+
     #[test]
-    fn half_message_is_checked_when_due_and_discarded_only_after_checks() {
+    fn each_half_message_is_checked_when_due_and_discarded_only_after_checks() {
         let mut open = Open::default();
         open.insert(10, half(0, 6, "P"));
-        open.insert(20, half(1, 36, "P"));
-        assert_eq!(open.plan_round(5, LIMITS), checking(&[]));
-        assert_eq!(open.plan_round(6, LIMITS), checking(&[10]));
-        // No producer of the group was connected, so the round does not count.
-        open.on_checked(std::iter::empty(), 6, LIMITS);
-        for now in [30, 60] {
-            open.on_checked(["P".into()].into_iter(), now, LIMITS);
-        }
-        assert_eq!(open.plan_round(61, LIMITS), RoundPlan { to_check: vec![20], to_discard: vec![10] });
-        let again = Open::with_rounds(&open.rounds());
-        assert_eq!(again.rounds(), open.rounds());
-        assert_eq!(open.plan_round(62, LIMITS).to_check, [20]);
-        assert_eq!(open.plan_round(1001, LIMITS).to_discard, [10, 20], "it has reached the maximum age");
+        open.insert(20, half(1, 17, "P"));
+
+        let plans = (0..77).map(|now_ms| (now_ms, round(&mut open, now_ms, LIMITED)));
+        let discarding = RoundPlan { to_check: vec![], to_discard: vec![10] };
+        assert_eq!(
+            Vec::from_iter(plans.filter(|(_, plan)| *plan != checking(&[]))),
+            [
+                (6, checking(&[10])),
+                (17, checking(&[20])),
+                (36, checking(&[10])),
+                (47, checking(&[20])),
+                (66, discarding)
+            ]
+        );
+    }
+
+    #[test]
+    fn an_owed_check_goes_out_as_soon_as_a_producer_connects() {
+        let mut open = Open::default();
+        open.insert(10, half(0, 6, "P"));
+        assert_eq!(open.plan_round(6, LIMITED, |_| false), checking(&[10]));
+        assert_eq!(open.plan_round(7, LIMITED, |_| false), checking(&[]));
+        assert_eq!(open.plan_round(8, LIMITED, |_| true), checking(&[10]));
+
+        assert_eq!(open.plan_round(36, LIMITED, |_| false), checking(&[10]));
+        assert_eq!(open.plan_round(66, LIMITED, |_| false), checking(&[10]), "no check has counted");
+        assert_eq!(
+            open.plan_round(1001, LIMITED, |_| false).to_discard,
+            [10],
+            "it has reached the maximum age"
+        );
     }
 
     #[test]
@@ -477,54 +492,34 @@ mod tests {
         let mut open = Open::default();
         open.insert(10, half(0, 0, "P"));
 
-        let mut checked_in = Vec::new();
-        for round in 1..=105 {
-            let now_ms = round * 86_400_000;
-            let plan = open.plan_round(now_ms, None);
-            assert_eq!(plan.to_discard, [0; 0]);
-            if plan.to_check == [10] {
-                checked_in.push(round);
-                assert_eq!(open.begin_check(10), Some(checked_in.len()));
-                open.on_checked(["P".into()].into_iter(), now_ms, None);
-            }
-        }
-        assert_eq!(checked_in, Vec::from_iter((1..=15).chain([17, 21, 29, 45, 65, 85, 105])));
-
-        // A check that found no producer is repeated in the next round.
-        open.begin_check(10);
-        open.cancel_check(10);
-        assert_eq!(open.plan_round(i64::MAX, None), checking(&[10]));
+        let day_ms = 86_400_000;
+        let schedule = Schedule { interval_ms: day_ms, limits: None };
+        let checked_on = (1..=105).filter(|day| round(&mut open, day * day_ms, schedule) == checking(&[10]));
+        assert_eq!(Vec::from_iter(checked_on), Vec::from_iter((1..=15).chain([17, 21, 29, 45, 65, 85, 105])));
     }
 
     #[test]
     fn a_new_master_checks_what_is_due_unless_its_predecessor_just_did() {
-        let mut open = Open::default();
+        let mut before = Open::default();
+        before.insert(10, half(0, 6, "checked"));
+        round(&mut before, 10, LIMITED);
+
+        let mut open = Open::with_rounds(&before.rounds());
         open.insert(10, half(0, 6, "checked"));
         open.insert(20, half(1, 6, "unchecked"));
-        open.insert(30, half(2, 6, "new"));
-        open.on_checked(["checked".into()].into_iter(), 10, LIMITS);
-
-        let overdue = Overdue { inherited_end: 30, interval_ms: 30 };
-        let plans = [5, 39, 40].map(|now_ms| open.plan_overdue(now_ms, LIMITS, overdue, |_| true));
-        assert_eq!(plans, [checking(&[]), checking(&[20]), checking(&[10, 20])]);
+        let plans = [11, 39, 40].map(|now_ms| round(&mut open, now_ms, LIMITED));
+        assert_eq!(plans, [checking(&[20]), checking(&[]), checking(&[10])]);
+        assert_eq!(open.get(10).unwrap().checks.count, 2);
     }
 
     #[test]
     fn restarted_checks_count_from_zero() {
         let mut open = Open::default();
         open.insert(10, half(0, 6, "P"));
-        for now in [30, 60] {
-            open.on_checked(["P".into()].into_iter(), now, LIMITS);
-        }
-        assert_eq!(open.plan_round(61, LIMITS).to_discard, [10]);
-        assert!(open.restart_checks(10, 60) && !open.restart_checks(11, 60));
-        assert_eq!(open.plan_round(61, LIMITS), checking(&[10]));
-    }
-
-    #[test]
-    fn next_check_is_the_first_round_after_the_due_time() {
-        let cases = [(5, 100), (100, 100), (101, 130), (130, 130), (131, 160), (i64::MAX, i64::MAX)];
-        assert_eq!(cases.map(|(due, _)| next_check(due, 100, 30)), cases.map(|(_, at)| at));
+        let plans = [30, 60, 90].map(|now_ms| round(&mut open, now_ms, LIMITED));
+        assert_eq!(plans[2].to_discard, [10]);
+        assert!(open.restart_checks(10, 90) && !open.restart_checks(11, 90));
+        assert_eq!(round(&mut open, 91, LIMITED), checking(&[10]));
     }
 
     #[test]
@@ -533,7 +528,7 @@ mod tests {
         open.insert(10, half(3, 6, "P"));
         assert!(open.take(10, 70).is_some() && open.take(10, 80).is_none());
         assert_eq!(
-            (open.oldest(), open.plan_round(6, LIMITS)),
+            (open.oldest(), round(&mut open, 6, LIMITED)),
             (Some(3), checking(&[])),
             "still needed, not checked"
         );
@@ -548,7 +543,7 @@ mod tests {
     fn forward_clock_jump_discards_nothing_early() {
         let mut open = Open::default();
         open.insert(10, half(0, 6, "P"));
-        let rounds = [0, 1, 2].map(|round| open.plan_round(1_000_000 + round, LIMITS));
+        let rounds = [0, 1, 2].map(|n| open.plan_round(1_000_000 + 30 * n, LIMITED, |_| false));
         assert_eq!(
             rounds,
             [checking(&[10]), checking(&[10]), RoundPlan { to_check: vec![], to_discard: vec![10] }]

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, HashSet};
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -18,7 +18,7 @@ use store::{Batch, Purpose, RoleGeneration, Store};
 
 use super::copies::Identity;
 use super::half;
-use super::open::{CheckLimits, Half, Open};
+use super::open::{Checks, Half, Open, Schedule};
 use super::origin::{self, Origin};
 use crate::base::budget;
 use crate::base::clock::{has_jumped, now_ms};
@@ -33,6 +33,7 @@ use crate::log::writes::append::{self, Appended, append};
 use crate::log::writes::copy::copy_to;
 use crate::messaging::schedule::checkpoint::{self, Progress};
 use crate::messaging::schedule::{pending, restore};
+use crate::messaging::timer;
 
 /// Maximum number of open transactions. Further half messages are rejected as busy.
 const MAX_OPEN: usize = 1_000_000;
@@ -87,13 +88,14 @@ pub struct Transactions {
     pub rolled_back: AtomicU64,
     /// Transactions discarded since startup.
     pub discarded: AtomicU64,
-    /// Time of the next check round, in ms since the Unix epoch.
-    pub(super) next_round: AtomicI64,
 }
 
 /// The open transactions of one role generation.
 struct Halves {
     generation: RoleGeneration,
+    began: Instant,
+    /// The end of the log at that time.
+    inherited_end: u64,
     open: Open,
     /// Queue offset of the first half message not read yet.
     next: u64,
@@ -168,6 +170,14 @@ impl Transactions {
         }
     }
 
+    /// Returns whether the producers of a half message have had time to reach this master. By default, they send a
+    /// heartbeat once per check interval.
+    fn have_all_connected(&self, catalog: &Catalog, physical: u64) -> bool {
+        let reconnect_time = 2 * catalog.config.transactions.check_interval;
+        let halves = self.halves.lock();
+        halves.as_ref().is_some_and(|it| physical >= it.inherited_end || it.began.elapsed() >= reconnect_time)
+    }
+
     /// Applies a producer's commit or rollback. A duplicate changes nothing.
     pub fn end(
         &self,
@@ -177,11 +187,30 @@ impl Transactions {
         let resolution = match r.commit_or_rollback & SYS_TRANSACTION {
             SYS_COMMITTED => Resolution::Commit,
             SYS_TRANSACTION => Resolution::RollBack,
-            // Unknown state: the next round checks again.
-            _ => return Ok(None),
+            _ => {
+                // The state is unknown, so another check follows.
+                if r.from_check {
+                    self.with_loaded(|open| find(open, r).map(|physical| open.on_answered(physical)));
+                }
+                return Ok(None);
+            }
         };
 
-        let physical = self.with_open(catalog, |open| find(open, r))??;
+        let found = |open: &mut Open| {
+            find(open, r).map(|physical| (physical, open.get(physical).map(|half| half.checks)))
+        };
+        let (physical, checks) = self.with_open(catalog, found)??;
+        let recipient = checks.and_then(|checks| checks.recipient).filter(|_| r.from_check);
+        if resolution == Resolution::RollBack
+            && let Some(doubt) = recipient.and_then(|it| it.doubt(self.have_all_connected(catalog, physical)))
+        {
+            return Err(ResponseError::failed(format!(
+                "the rollback does not count, because this producer {doubt}; if applications share the producer \
+                 group {}, give each its own",
+                r.producer_group
+            )));
+        }
+
         // If a failover lost the end of the log, another half message may be at this offset.
         let bytes = catalog.store.read_record(physical).map_err(ResponseError::failed)?;
         let ids = [r.msg_id.as_deref(), r.transaction_id.as_deref()];
@@ -294,9 +323,9 @@ impl Transactions {
     }
 
     /// Records which producer groups received their checks.
-    pub(super) fn on_checked(&self, groups: HashSet<Arc<str>>, now_ms: i64, limits: Option<CheckLimits>) {
+    pub(super) fn on_checked(&self, groups: HashSet<Arc<str>>, now_ms: i64, schedule: Schedule) {
         if let Some(halves) = &mut *self.halves.lock() {
-            halves.open.on_checked(groups.into_iter(), now_ms, limits);
+            halves.open.on_checked(groups.into_iter(), now_ms, schedule);
         }
     }
 
@@ -401,7 +430,7 @@ impl Halves {
             generation: self.generation,
             physicals: vec![physical],
             offsets: vec![half.offset],
-            checks: self.open.check_count(&half),
+            checks: half.checks.count,
             identity: half.identity.filter(|_| is_producers),
         };
 
@@ -455,6 +484,8 @@ impl Halves {
         let checkpointed = checkpoint::last::<TransactionProgress>(store)?.unwrap_or_default();
         let mut halves = Halves {
             generation,
+            began: Instant::now(),
+            inherited_end: store.written(),
             open: Open::with_rounds(&checkpointed.progress.rounds),
             next: store
                 .queue(HALF_TOPIC, 0)
@@ -512,14 +543,13 @@ impl Halves {
                 group,
                 identity,
                 holder,
-                attempts: 0,
-                last_check: 0,
-                idle_rounds: 0,
+                checks: Checks::default(),
                 corrected_ms: 0,
             };
             half.correct_times(now_ms);
 
             self.open.insert(record.physical_offset as u64, half);
+            self.open.sent_topics.record(record);
             if let Some((message_id, client_id)) = half::proxied_ids(record.properties) {
                 self.open.proxied.insert(record.physical_offset as u64, name, message_id, client_id);
             }
@@ -607,6 +637,7 @@ fn write(catalog: &Catalog, claim: &Claim, resolution: Resolution) -> io::Result
     };
 
     let is_topic_deleted = is_orphan(&catalog.store, &record);
+    let due_ms = half::delivery_time(record.properties, Origin::of(&record).stored_at);
     let properties = origin::strip(record.properties);
     let properties = match resolution {
         Resolution::Commit => half::for_clients(&properties, checks),
@@ -618,7 +649,12 @@ fn write(catalog: &Catalog, claim: &Claim, resolution: Resolution) -> io::Result
     match resolution {
         // A delivery or a copy would count as a message of the next topic with that name.
         _ if is_topic_deleted => {}
-        Resolution::Commit => _ = restore::push(catalog, &mut batch, &record, SYS_COMMITTED),
+        Resolution::Commit => match due_ms.filter(|due_ms| *due_ms > catalog.store.now_ms()) {
+            Some(due_ms) if catalog.config.timers.enabled => {
+                timer::push_committed(catalog, &mut batch, &record, due_ms)?
+            }
+            _ => _ = restore::push(catalog, &mut batch, &record, SYS_COMMITTED),
+        },
         Resolution::RollBack | Resolution::Superseded | Resolution::Orphaned => {}
         Resolution::Discard => push_discarded(catalog, &mut batch, &record)?,
     }
@@ -730,6 +766,7 @@ pub(super) mod tests {
         let mut taken = 0;
         for (number, (entry, _)) in records(broker, HALF_TOPIC).into_iter().enumerate() {
             let end = EndTransaction {
+                from_check: false,
                 producer_group: "P".into(),
                 tran_state_table_offset: entry.queue_offset as i64,
                 commit_log_offset: entry.physical as i64,
@@ -955,6 +992,7 @@ pub(super) mod tests {
         let (entry, _) = records(&broker, HALF_TOPIC).remove(0);
         let end = |group: &'static str, offset, physical| {
             let end = EndTransaction {
+                from_check: false,
                 producer_group: group.into(),
                 tran_state_table_offset: offset,
                 commit_log_offset: physical,
@@ -977,7 +1015,8 @@ pub(super) mod tests {
     fn halves_and_rounds_from_a_clock_that_was_ahead_neither_delay_checks_nor_replace_them() {
         const NOW: i64 = 1_800_000_000_000;
         const AHEAD: i64 = NOW + 31_536_000_000;
-        let limits = Some(CheckLimits { max_checks: 1, max_age_ms: i64::MAX });
+        let limits = Some(super::super::open::CheckLimits { max_checks: 1, max_age_ms: i64::MAX });
+        let schedule = Schedule { interval_ms: 30_000, limits };
         for is_restarted in [false, true] {
             let dir = tempfile::tempdir().unwrap();
             let broker = broker::open_with_clock(dir.path(), || CLOCK_MS.get());
@@ -990,7 +1029,7 @@ pub(super) mod tests {
             transactions.begin_generation(&broker, generation).unwrap();
             ["open", "rolled back"].iter().for_each(|body| put_half(&broker, body));
             transactions.poll(&broker, AHEAD).unwrap().unwrap();
-            transactions.on_checked(["P".into()].into(), AHEAD, limits);
+            transactions.on_checked(["P".into()].into(), AHEAD, schedule);
             transactions.poll(&broker, AHEAD + 1_000).unwrap().unwrap();
             CLOCK_MS.set(NOW);
             transactions
@@ -1001,7 +1040,9 @@ pub(super) mod tests {
                 reload(&broker);
             }
             transactions.poll(&broker, NOW).unwrap().unwrap();
-            let plan = |after| transactions.with_loaded(|open| open.plan_round(NOW + after, limits)).unwrap();
+            let plan = |after| {
+                transactions.with_loaded(|open| open.plan_round(NOW + after, schedule, |_| true)).unwrap()
+            };
             let counts = [5_999, 6_000].map(plan).map(|round| (round.to_check.len(), round.to_discard.len()));
             assert_eq!(counts, [(0, 0), (2, 0)], "restarted: {is_restarted}");
         }

@@ -1,24 +1,14 @@
 //! Ends the half messages of which another copy is resolved, before a round would check them. See [`super::copies`].
 
-use std::time::Duration;
-
 use client::replica;
 use futures::future::join_all;
 use protocol::bodies::resolved_transactions::{HalfCopies, HalfCopy};
-use protocol::codes::ResponseCode;
-use tokio::time::{Instant, sleep, timeout_at};
 use tracing::warn;
 
 use super::resolve::Resolution;
 use super::{TransactionContext, copies};
 use crate::base::clock::{blocking, now_ms};
-use crate::log::peers::Peers;
-
-/// How long a round waits for another broker group that does not respond. That covers an election there. After it, the
-/// producer's answer to the check decides.
-const MAX_WAIT: Duration = Duration::from_secs(8);
-/// Time between two attempts to reach another broker group.
-const RETRY_DELAY: Duration = Duration::from_millis(500);
+use crate::log::peers::{Peers, is_transient};
 
 /// Ends those of the half messages at these physical offsets that this broker's log resolves. Blocks on disk I/O.
 pub fn end_resolved_here(context: &TransactionContext, halves: &[u64]) {
@@ -33,41 +23,35 @@ pub fn end_resolved_here(context: &TransactionContext, halves: &[u64]) {
 }
 
 /// Ends those of the half messages at these physical offsets that another broker group has resolved.
-pub async fn end_resolved_elsewhere(context: &TransactionContext, peers: &Peers, halves: Vec<u64>) {
-    if halves.is_empty() {
-        return;
-    }
-
-    let groups = peers.groups(context).await.unwrap_or_default();
-    join_all(groups.into_iter().map(|(name, master)| ask_group(context, peers, name, master, &halves))).await;
+///
+/// # Errors
+/// Names who does not respond. A check could then deliver a message after its rollback, and waiting loses nothing.
+pub async fn end_resolved_elsewhere(
+    context: &TransactionContext,
+    peers: &Peers,
+    halves: &[u64],
+) -> Result<(), String> {
+    let groups = peers.all_groups(context).await.ok_or("a name server")?;
+    let ask = async |(name, master): (String, Option<String>)| {
+        ask_group(context, peers, master.as_deref(), halves).await.ok_or(name)
+    };
+    join_all(groups.into_iter().map(ask)).await.into_iter().collect()
 }
 
-/// Asks one broker group, and follows it through a failover.
 async fn ask_group(
     context: &TransactionContext,
     peers: &Peers,
-    name: String,
-    mut master: Option<String>,
+    master: Option<&str>,
     halves: &[u64],
-) {
+) -> Option<()> {
     for chunk in halves.chunks(copies::MAX_ASKED) {
         let asked = describe(context, chunk);
-        if asked.copies.is_empty() {
-            continue;
+        if !asked.copies.is_empty() {
+            let resolved = ask_master(peers, master, &asked).await?;
+            blocking(|| end(context, chunk, &resolved));
         }
-
-        let ask = async {
-            loop {
-                if let Some(resolved) = ask_master(peers, master.as_deref(), &asked).await {
-                    return Some(resolved);
-                }
-                sleep(RETRY_DELAY).await;
-                master = peers.groups(context).await?.remove(&name)?;
-            }
-        };
-        let Ok(Some(resolved)) = timeout_at(Instant::now() + MAX_WAIT, ask).await else { return };
-        blocking(|| end(context, chunk, &resolved));
     }
+    Some(())
 }
 
 /// Returns `None` if the master cannot respond now. Java brokers reject the request, and count as
@@ -77,16 +61,6 @@ async fn ask_master(peers: &Peers, master: Option<&str>, asked: &HalfCopies) -> 
         Ok(resolved) => Some(resolved),
         Err(e) => e.response_code().filter(|code| !is_transient(*code)).map(|_| HalfCopies::default()),
     }
-}
-
-/// Returns whether a response code means that the broker group is failing over, or has too few replicas.
-fn is_transient(code: ResponseCode) -> bool {
-    matches!(
-        code,
-        ResponseCode::SERVICE_NOT_AVAILABLE
-            | ResponseCode::SLAVE_NOT_AVAILABLE
-            | ResponseCode::FLUSH_SLAVE_TIMEOUT
-    )
 }
 
 fn describe(context: &TransactionContext, halves: &[u64]) -> HalfCopies {

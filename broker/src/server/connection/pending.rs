@@ -36,10 +36,10 @@ use crate::log::disk_pool::{DiskNeed, DiskQueue, Lane};
 use crate::log::writes::acks::AckCondition;
 use crate::log::writes::pending_acks::PendingAcks;
 use crate::log::writes::progress;
-use crate::messaging::reads::cold;
 use crate::messaging::reads::pull::Pull;
 use crate::messaging::reads::recreated::RecreationDetector;
 use crate::messaging::reads::redirects::Redirects;
+use crate::messaging::reads::{cold, reserved};
 use crate::messaging::response::{HandlerResult, Replicas, SuspendedRequest, apply_ack_outcome};
 use crate::server::broker::Broker;
 use crate::server::connection::consumer_acks::{ConsumerAcks, SavedBatch};
@@ -625,6 +625,10 @@ impl PendingResponses {
         let code = match outcome {
             Outcome::Suspended(offset) => {
                 pull.offset = offset as i64;
+                return Polled::Waiting;
+            }
+            Outcome::Held => {
+                waiter.deadline = waiter.deadline.min(Instant::now() + reserved::RECHECK_INTERVAL);
                 return Polled::Waiting;
             }
             Outcome::NeedsTime => {

@@ -137,7 +137,7 @@ pub fn dispatch(request: Request<'_>, caller: &Caller) -> Result<HandlerResult, 
             lite::admin::trigger_dispatch(&broker.lite_context, &decode(frame)?)?
         }
 
-        RequestCode::POP_MESSAGE => polling::pop(&broker.pop_context, &decode(frame)?)?,
+        RequestCode::POP_MESSAGE => super::pop_sender::pop(request)?,
         RequestCode::ACK_MESSAGE => {
             let unsaved = ack::ack(&broker.pop_context, &decode(frame)?, now_ms())?;
             HandlerResult::success().once_saved(broker, Progress::Pop(unsaved))
@@ -247,7 +247,7 @@ pub fn dispatch(request: Request<'_>, caller: &Caller) -> Result<HandlerResult, 
             after_registration(&broker.name_server_context, after_replication(HandlerResult::success()))
         }
         RequestCode::UPDATE_AND_CREATE_TOPIC_LIST => {
-            blocking(|| topics::put_list(broker, decode_body(raw_body)?))?;
+            blocking(|| topics::put_list(broker, &decode(frame)?, decode_body(raw_body)?))?;
             after_registration(&broker.name_server_context, after_replication(HandlerResult::success()))
         }
         RequestCode::DELETE_TOPIC_IN_BROKER => {

@@ -104,7 +104,7 @@ fn prepare(request: Request<'_>, inquiries_left: u8) -> Response {
     }))
 }
 
-fn inquire(broker: &Broker, peer: &Peer, group: &str) -> Result<Arc<Inquiry>, ResponseError> {
+pub(super) fn inquire(broker: &Broker, peer: &Peer, group: &str) -> Result<Arc<Inquiry>, ResponseError> {
     let memory = broker.budgets.memory.clone();
     let relayed = request_running_info(broker, peer.id, &peer.mailbox, group)?;
     let inquiry = broker.inquiries.open(peer.id, group, &memory)?;
@@ -123,6 +123,8 @@ fn read_report(body: &[u8], memory: &Budget) -> Option<Report> {
     json::check_request(body).ok()?;
     let info = ConsumerRunningInfo::decode(body).ok()?;
     let is_broadcasting = info.properties.get("messageModel").is_some_and(|model| model == "BROADCASTING");
+    let retry_limit = info.properties.get("maxReconsumeTimes").and_then(|value| value.as_str()?.parse().ok());
+    let retry_limit = retry_limit.filter(|limit| *limit >= 0);
 
     // The sets of tags repeat the expression.
     let strip = |sent: SubscriptionData| SubscriptionData {
@@ -135,7 +137,7 @@ fn read_report(body: &[u8], memory: &Budget) -> Option<Report> {
         .iter()
         .map(|one| SUBSCRIPTION_BYTES + string_bytes([&one.topic, &one.sub_string, &one.expression_type]))
         .sum();
-    Some(Report { subscriptions, is_broadcasting, _memory: memory.reserve(bytes).ok()? })
+    Some(Report { subscriptions, is_broadcasting, retry_limit, _memory: memory.reserve(bytes).ok()? })
 }
 
 struct Waiting {

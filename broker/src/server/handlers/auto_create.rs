@@ -79,7 +79,9 @@ fn create_topic(broker: &Broker, request: &SendMessage<'_>) -> Result<(), Respon
     match topic {
         Some(topic) if topic.write_queue_nums > 0 => {
             let topic_sys_flag = if request.unit_mode { topic_sys_flag::UNIT } else { 0 };
-            broker.put_topic_if_absent(TopicConfig { topic_sys_flag, ..topic }).map(|_| ())
+            broker.put_topic_if_absent(TopicConfig { topic_sys_flag, ..topic })?;
+            broker.due_copies.add(&request.topic);
+            Ok(())
         }
         _ => Err(unknown_topic(&request.topic)),
     }

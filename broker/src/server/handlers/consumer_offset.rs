@@ -35,6 +35,9 @@ pub fn query(
     may_block: bool,
 ) -> Result<OffsetReply, ResponseError> {
     if let Some(offset) = broker.offsets.get(&r.consumer_group, &r.topic, r.queue_id) {
+        // The consumer's position will have come from this store.
+        let queue = broker.store.queue(&r.topic, r.queue_id as u32);
+        queue.inspect(|queue| _ = broker.readers.take_unasked(&r.consumer_group, queue));
         return Ok(OffsetReply { offset });
     }
     if !broker.role.is_master() && broker.failover.as_ref().is_some_and(|failover| !failover.was_in_sync()) {
@@ -60,6 +63,25 @@ pub fn query(
 
     let not_started = || not_found("Not found, V3_0_6_SNAPSHOT maybe this group consumer boot first");
     offset.map(|offset| OffsetReply { offset }).ok_or_else(not_started)
+}
+
+/// Moves a push consumer to its group's start if its position cannot have come from this store, as when it has outlived a
+/// development cluster. Call it before the group's first pull of a queue from this master.
+#[cold]
+pub fn check_first_position(broker: &Broker, group: &str, queue: &Queue, offset: i64) {
+    let id = queue.id.cast_signed();
+    let is_foreign =
+        broker.readers.take_unasked(group, queue) || broker.offsets.get(group, &queue.topic, id).is_none();
+    if !is_foreign || !broker.clients.has_push_subscription(group, &queue.topic) {
+        return;
+    }
+
+    if let Ok(Some(start)) = blocking(|| start_offset(broker, group, queue, true))
+        && offset > start.cast_signed()
+    {
+        read_history::on_rewind(broker, group, queue, start..start);
+        broker.offsets.rewind(group, &queue.topic, id, start.cast_signed());
+    }
 }
 
 /// Commits where a new group starts in every queue of a topic. A slave cannot record a start time, but it sends commits
@@ -209,6 +231,16 @@ pub fn update(
     if let Some(age_ms) = start_age_ms {
         let start = StartTime::at(now_ms().saturating_sub(age_ms.max(0)).max(0));
         start_time::record_if_new(broker, &r.consumer_group, &r.topic, start);
+    }
+
+    // Consumers commit one-way, and tools do not.
+    let is_first = caller.oneway && broker.offsets.get(&r.consumer_group, &r.topic, r.queue_id).is_none();
+    if is_first
+        && broker.topics.get(&r.topic).is_some_and(|topic| r.queue_id < topic.read_queue_nums)
+        && let Some(queue) = broker.store.queue_or_create(&r.topic, r.queue_id as u32)
+        && read_history::reader(broker, &r.consumer_group, &queue).is_none()
+    {
+        broker.readers.on_unasked_commit(&r.consumer_group, &queue);
     }
 
     if let Some(queue) = broker.store.queue(&r.topic, r.queue_id as u32) {

@@ -10,6 +10,7 @@ use crate::base::error::ResponseError;
 use crate::catalog::metadata::Change;
 use crate::catalog::ordered_use;
 use crate::catalog::tables::clients::check_id;
+use crate::catalog::tables::locks::DEPARTED_EXPIRY;
 use crate::log::writes::acks::AckCondition;
 use crate::server::broker::Broker;
 
@@ -40,13 +41,18 @@ pub fn lock(
     let resize = |reservation: &mut _, bytes| {
         broker.budgets.memory.resize(reservation, bytes).map_err(|error| failure = Some(error)).is_ok()
     };
-    r.mq_set.extend(broker.locks.lock_within(
-        &r.consumer_group,
-        &r.client_id,
-        queues,
-        Instant::now(),
-        resize,
-    ));
+    let now = Instant::now();
+    let group = &r.consumer_group;
+    let mut next_expiry = None;
+    let may_take = |holder: &str, renewed: Instant| {
+        let expiry = (!broker.clients.has_consumer(group, holder)).then_some(renewed + DEPARTED_EXPIRY);
+        next_expiry = next_expiry.max(expiry.filter(|expiry| now < *expiry));
+        expiry.is_some_and(|expiry| expiry <= now)
+    };
+    r.mq_set.extend(broker.locks.lock(group, &r.client_id, queues, now, may_take, resize));
+
+    // Clients before 5.0 ask again only when they rebalance.
+    next_expiry.into_iter().for_each(|expiry| broker.clients.notify_at(group, expiry));
 
     // An error would hide the renewals from the client.
     if let Some(error) = failure.filter(|_| r.mq_set.is_empty()) {

@@ -7,23 +7,26 @@ mod decide;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use protocol::bodies::heartbeat::{MessageModel, SubscriptionData};
+use protocol::bodies::heartbeat::SubscriptionData;
 use protocol::bodies::topic_config::perm;
 use protocol::codes::ResponseCode;
 use protocol::frame;
+use protocol::names::RETRY_PREFIX;
 use protocol::requests::{PULL_COMMIT_OFFSET, PULL_SUBSCRIPTION, PULL_SUSPEND, PullMessage};
 use remoting::transfers::Allowance;
 use store::{Entry, Queue};
 
 pub use self::attempt::respond;
 use crate::base::error::ResponseError;
+use crate::catalog::tables::clients::filters::Filter;
 use crate::catalog::tables::readers::FilterText;
 use crate::log::role::Role;
 use crate::messaging::reads::checks::{find_consumer_group, find_topic, illegal_queue};
-use crate::messaging::reads::pull::Pull;
+use crate::messaging::reads::pull::{Pull, Sharing};
 use crate::messaging::reads::{cold, selector};
 use crate::messaging::subscriptions::read_history::{self, PullStart};
 use crate::server::broker::Broker;
+use crate::server::handlers::consumer_offset;
 
 /// Upper bound on the suspend time that a client requests.
 const MAX_SUSPEND_MS: i64 = 600_000;
@@ -41,6 +44,9 @@ pub enum Outcome {
     Redirected(ResponseCode),
     /// There are no messages for the pull yet. It is suspended at this offset.
     Suspended(u64),
+    /// The next message is for another member of the group, or must follow those of another queue. The pull is suspended,
+    /// but only briefly.
+    Held,
     /// The messages are not in memory. The attempt must be repeated where it may block.
     NeedsDisk,
     /// The response has to wait for memory, and the pull must get [`cold::MIN_WAIT`] for that.
@@ -80,18 +86,32 @@ pub fn prepare(broker: &Broker, connection: u64, request: &PullMessage<'_>) -> R
     let queue = find_queue(broker, request)?;
     let subscription = find_subscription(broker, connection, request, group.consume_broadcast_enable)?;
     let filter = match &subscription {
-        Some(known) => FilterText { kind: &known.expression_type, expression: &known.sub_string },
-        None => FilterText {
+        Subscription::Registered(filter) => filter.text(),
+        Subscription::Reported(data) => {
+            FilterText { kind: &data.expression_type, expression: &data.sub_string }
+        }
+        Subscription::Carried => FilterText {
             kind: request.expression_type.as_deref().unwrap_or(""),
             expression: request.subscription.as_deref().unwrap_or(""),
         },
     };
     let selector = selector::read(&broker.expressions, Some(filter.kind), filter.expression)?;
+    let sharing = if !selector.is_all() {
+        Sharing::Filtered(filter.digest())
+    } else if request.topic.strip_prefix(RETRY_PREFIX) == Some(group_name) {
+        Sharing::Retries
+    } else {
+        Sharing::Unfiltered
+    };
 
     let commit = (request.sys_flag & PULL_COMMIT_OFFSET != 0 && request.commit_offset >= 0)
         .then_some(request.commit_offset);
     let start = PullStart { connection, offset: request.queue_offset.max(commit.unwrap_or(0)), filter };
-    let reader = read_history::on_pull(broker, group_name, &queue, &start);
+    let reader = read_history::on_pull(broker, group_name, &queue, &start, || {
+        if !matches!(subscription, Subscription::Carried) && start.offset > 0 {
+            consumer_offset::check_first_position(broker, group_name, &queue, start.offset);
+        }
+    });
     if let Some(subscriber) = request.subscriber {
         record_subscriber(broker, &queue, subscriber, request.queue_offset)?;
     }
@@ -112,6 +132,8 @@ pub fn prepare(broker: &Broker, connection: u64, request: &PullMessage<'_>) -> R
         queue,
         offset,
         selector,
+        sharing,
+        connection,
         suspend,
         group,
         hides_pop_retries: false,
@@ -180,22 +202,31 @@ fn find_queue(broker: &Broker, request: &PullMessage<'_>) -> Result<Arc<Queue>, 
         .ok_or_else(|| ResponseError::invalid(illegal_queue(&topic, request.queue_id)))
 }
 
-/// Returns the consumer's subscription, or `None` if the pull carries its own.
+/// Where the filter of a pull comes from.
+enum Subscription {
+    /// From the pull itself.
+    Carried,
+    /// From its consumer's heartbeat.
+    Registered(Arc<Filter>),
+    /// From its consumer's response to an inquiry.
+    Reported(Box<SubscriptionData>),
+}
+
 fn find_subscription(
     broker: &Broker,
     connection: u64,
     request: &PullMessage<'_>,
     broadcast_allowed: bool,
-) -> Result<Option<SubscriptionData>, ResponseError> {
+) -> Result<Subscription, ResponseError> {
     if request.sys_flag & PULL_SUBSCRIPTION != 0 {
-        return Ok(None);
+        return Ok(Subscription::Carried);
     }
 
     let group = &*request.consumer_group;
-    let (subscription, is_broadcasting) = match registered_subscription(broker, request) {
-        Ok(subscription) => (
-            subscription,
-            !broadcast_allowed && broker.clients.message_model(group) == Some(MessageModel::Broadcasting),
+    let (subscription, is_broadcasting) = match registered_filter(broker, connection, request) {
+        Ok(filter) => (
+            Subscription::Registered(filter),
+            !broadcast_allowed && broker.clients.is_broadcasting(connection, group),
         ),
         Err(error) => reported_subscription(broker, connection, request).ok_or(error)?,
     };
@@ -204,14 +235,15 @@ fn find_subscription(
         return Err(ResponseError::no_permission(remark));
     }
 
-    Ok(Some(subscription))
+    Ok(subscription)
 }
 
-/// Returns the subscription from the group's heartbeats, unless it is older than the pull's.
-fn registered_subscription(
+/// Returns the filter from the consumer's own heartbeat, unless it is older than the pull's.
+fn registered_filter(
     broker: &Broker,
+    connection: u64,
     request: &PullMessage<'_>,
-) -> Result<SubscriptionData, ResponseError> {
+) -> Result<Arc<Filter>, ResponseError> {
     let group = &*request.consumer_group;
     let missing = |what: &str| {
         ResponseError::new(
@@ -220,16 +252,15 @@ fn registered_subscription(
         )
     };
 
-    let subscription =
-        broker.clients.subscription(group, &request.topic).ok_or_else(|| missing("group info"))?;
-    let subscription = subscription.ok_or_else(|| missing("subscription"))?;
-    if subscription.sub_version < request.sub_version {
+    let own = broker.clients.own_filter(connection, group, &request.topic, request.sub_version);
+    let own = own.ok_or_else(|| missing("group info"))?.ok_or_else(|| missing("subscription"))?;
+    if own.version < request.sub_version {
         return Err(ResponseError::new(
             ResponseCode::SUBSCRIPTION_NOT_LATEST,
             "the consumer's subscription not latest",
         ));
     }
-    Ok(subscription)
+    Ok(own.filter)
 }
 
 /// Returns the subscription that the consumer reported on request, unless it is older than the pull's, and whether the
@@ -239,10 +270,12 @@ fn reported_subscription(
     broker: &Broker,
     connection: u64,
     request: &PullMessage<'_>,
-) -> Option<(SubscriptionData, bool)> {
+) -> Option<(Subscription, bool)> {
     let inquiry = broker.inquiries.answered(connection, &request.consumer_group)?;
     let report = inquiry.report()?;
     let is_current =
         |one: &&SubscriptionData| one.topic == request.topic && one.sub_version >= request.sub_version;
-    Some((report.subscriptions.iter().find(is_current)?.clone(), report.is_broadcasting))
+    let reported = report.subscriptions.iter().find(is_current)?.clone();
+    broker.clients.on_reported(connection, &request.consumer_group, &reported).ok()?;
+    Some((Subscription::Reported(Box::new(reported)), report.is_broadcasting))
 }

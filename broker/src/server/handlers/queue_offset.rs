@@ -1,7 +1,7 @@
 //! GET_MAX_OFFSET (30), GET_MIN_OFFSET (31), SEARCH_OFFSET_BY_TIMESTAMP (29), GET_EARLIEST_MSG_STORETIME (32).
 
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use protocol::requests::{OffsetReply, QueueBound, SearchOffset, TimestampReply};
 use store::Queue;
@@ -11,6 +11,9 @@ use crate::base::error::ResponseError;
 use crate::log::cursor::first_entry;
 use crate::messaging::reads::cold;
 use crate::server::broker::Broker;
+
+/// Covers a refresh of the route and a rebalance, twice.
+const DISCOVERY_TIME: Duration = Duration::from_secs(120);
 
 fn find(broker: &Broker, topic: &str, queue_id: i32) -> Option<Arc<Queue>> {
     broker.store.queue(topic, u32::try_from(queue_id).ok()?)
@@ -22,11 +25,22 @@ pub fn max(broker: &Broker, r: &QueueBound<'_>) -> OffsetReply {
     OffsetReply { offset }
 }
 
-/// Like [`max`], except for a new pull consumer that is choosing its start; see [`crate::catalog::tables::open_starts`].
+/// Like [`max`], except for a consumer that is choosing its start: a new pull consumer (see
+/// [`crate::catalog::tables::open_starts`]), or a broadcasting one that has found a new queue.
 pub fn max_for(broker: &Broker, connection: u64, r: &QueueBound<'_>) -> OffsetReply {
-    let queue = find(broker, &r.topic, r.queue_id);
-    let start = queue.and_then(|queue| broker.open_starts.take(connection, &queue, Instant::now()));
+    let start = find(broker, &r.topic, r.queue_id).and_then(|queue| {
+        let start = broker.open_starts.take(connection, &queue, Instant::now());
+        start.or_else(|| is_new_to_broadcast(broker, connection, &queue).then_some(0))
+    });
     start.map_or_else(|| max(broker, r), |offset| OffsetReply { offset: offset as i64 })
+}
+
+/// Returns whether a queue has just got its first message, while a broadcasting consumer on this connection was running.
+/// Producers may find a new queue up to a minute before consumers do.
+fn is_new_to_broadcast(broker: &Broker, connection: u64, queue: &Queue) -> bool {
+    let Some(since) = broker.clients.broadcasting_since(connection, &queue.topic) else { return false };
+    let since_ms = broker.store.now_ms() - since.elapsed().min(DISCOVERY_TIME).as_millis() as i64;
+    blocking(|| broker.store.offset_at_or_after(queue, since_ms)).is_ok_and(|offset| offset == 0)
 }
 
 /// Returns the offset of the first message of a queue.

@@ -24,8 +24,8 @@ use crate::base::clock::now_ms;
 use crate::base::error::{ResponseError, append_error, lacking};
 use crate::base::tenant::Tenant;
 use crate::catalog::ordered_use::{self, LastKeyedTopic};
-use crate::catalog::paused_queues;
 use crate::catalog::tables::topics::MAX_QUEUES;
+use crate::catalog::{key_moves, paused_queues};
 use crate::log::writes::checks::{check_role, check_unflushed};
 use crate::log::writes::topic_cache::Recent;
 use crate::messaging::pop::priority;
@@ -418,14 +418,18 @@ fn push_delayed(
         let due_ms =
             timer::record::requested_time(record.properties, now_ms(), broker.config.timers.max_delay);
         if let Some(due_ms) = due_ms.map_err(ResponseError::illegal_message)? {
-            return push_timer(broker, frame, record, reserved, due_ms, batch, pending);
+            push_timer(broker, frame, record, reserved, due_ms, batch, pending)?;
+            on_delayed(broker, record.topic, due_ms, reserved);
+            return Ok(());
         }
         push_with_id(queue, record, reserved, batch, pending);
         return Ok(());
     };
 
-    let scheduled =
-        pending::by_level(record.topic, queue.id, record.properties, level, &broker.config.delay_levels);
+    let levels = &broker.config.delay_levels;
+    on_delayed(broker, record.topic, now_ms() + levels.delay_ms(level.min(levels.last())), reserved);
+
+    let scheduled = pending::by_level(record.topic, queue.id, record.properties, level, levels);
     let topic = names::SCHEDULE_TOPIC;
     let record =
         NewRecord { topic, queue_id: scheduled.queue_id as i32, properties: &scheduled.properties, ..record };
@@ -434,6 +438,12 @@ fn push_delayed(
     broker.delays.ensure_checkpoint(broker, batch.role_generation()).map_err(ResponseError::failed)?;
     push_with_id(broker.system_queue(topic, scheduled.queue_id), record, reserved, batch, pending);
     Ok(())
+}
+
+fn on_delayed(broker: &Broker, topic: &str, due_ms: i64, reserved: &Reserved<'_>) {
+    if !names::is_group_topic(topic) {
+        key_moves::on_delayed(broker, topic, due_ms, reserved.is_ordered);
+    }
 }
 
 fn push_timer(
@@ -513,7 +523,10 @@ fn push_half(
     broker.transactions.admit_half(broker, record.topic, share, batch.role_generation())?;
 
     let topic = names::HALF_TOPIC;
-    let properties = half::properties(record.topic, queue.id, record.properties);
+    let mut properties = half::properties(record.topic, queue.id, record.properties);
+    if reserved.delay.is_some() {
+        admit_delayed_half(broker, &record, reserved, &mut properties)?;
+    }
     let sys_flag = record.sys_flag & !message::SYS_TRANSACTION;
     let record = NewRecord { topic, queue_id: 0, sys_flag, properties: &properties, ..record };
     check_properties(record.properties_len())?;
@@ -521,6 +534,28 @@ fn push_half(
     push_with_id(broker.system_queue(topic, 0), record, reserved, batch, pending);
     if let Some((id, _)) = half::proxied_ids(&properties) {
         pending.uniq_key = UniqKey::Transaction(id.into());
+    }
+    Ok(())
+}
+
+/// Checks the delay of a half message now, because a commit has no response. A delay level becomes a timer.
+fn admit_delayed_half(
+    broker: &Broker,
+    sent: &NewRecord<'_>,
+    reserved: &Reserved<'_>,
+    half: &mut String,
+) -> Result<(), ResponseError> {
+    if let Some(level) = pending::requested_level(sent.properties).map_err(ResponseError::illegal_message)? {
+        let levels = &broker.config.delay_levels;
+        let seconds = levels.delay_ms(level.min(levels.last())) / 1000;
+        *half = properties::with(half, properties::names::TIMER_DELAY_SEC, &seconds.to_string());
+    }
+
+    let due_ms = timer::record::requested_time(half, now_ms(), broker.config.timers.max_delay);
+    if let Some(due_ms) = due_ms.map_err(ResponseError::illegal_message)? {
+        let committed = half::with_checks(half, usize::MAX);
+        broker.timers.admit(broker, &NewRecord { properties: &committed, ..*sent }, due_ms)?;
+        on_delayed(broker, sent.topic, due_ms, reserved);
     }
     Ok(())
 }

@@ -11,6 +11,7 @@ use protocol::names::is_system_group;
 use super::losses::LossSeries;
 use crate::base::clock::now_ms;
 use crate::catalog::tables::topics::queues_in_use;
+use crate::messaging::consumption::backlog;
 use crate::messaging::consumption::lag::{self, Progress};
 use crate::server::broker::Broker;
 
@@ -147,6 +148,7 @@ fn series_of(broker: &Broker, config: &SubscriptionGroupConfig) -> Vec<Series> {
         if connected.message_model == MessageModel::Broadcasting {
             return Vec::new();
         }
+        topics.retain(|topic| !backlog::is_abandoned(&broker.consumption_context, group, topic, &connected));
         topics.extend(connected.subscription_table.into_keys());
     }
     topics.extend(parent.map(str::to_owned));

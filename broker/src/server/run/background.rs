@@ -12,8 +12,10 @@ use tracing::{info, warn};
 
 use crate::base::clock;
 use crate::cluster::{disk_health, repair};
+use crate::log::peers::Peers;
 use crate::log::role::Role;
 use crate::messaging::consumption::backlog;
+use crate::messaging::reads::moved_keys;
 use crate::messaging::{lite, mqtt, release, retention, timer};
 use crate::server::broker::Broker;
 use crate::server::connection::{moves, revocation};
@@ -49,6 +51,8 @@ pub(super) fn start(broker: &Arc<Broker>, health: &Health, is_registered: watch:
     background.spawn("consumer-notifications", async move { b.clients.send_postponed().await });
     let b = broker.clone();
     background.spawn("lite-expiry", async move { lite::expiry::run(&b.lite_context).await });
+    let b = broker.clone();
+    background.spawn("moved-keys", async move { moved_keys::run(&b, &Peers::new(b.client_options())).await });
     background.spawn("mqtt-maintenance", mqtt::maintenance::run(broker.mqtt_context.clone()));
     background.spawn("offset-replication", replicate_offsets(broker.clone()));
     background.spawn("flush-gate", drive_flush_gate(broker.clone()));
@@ -207,6 +211,11 @@ async fn watch_clients(broker: Arc<Broker>) {
         broker
             .clients
             .expire(Instant::now(), broker.config.client_expiry, |group| broker.notifies_consumers(group));
+        if broker.role.is_master() {
+            broker
+                .offsets
+                .expire_resets(Instant::now(), |group| broker.clients.message_model(group).is_some());
+        }
         broker.locks.expire(Instant::now());
         broker.subscribers.expire(Instant::now());
         broker.open_starts.expire(Instant::now());

@@ -12,7 +12,7 @@ pub fn steps(cause: &Cause, group: &str) -> Vec<String> {
         Cause::Disabled { .. } => format!("to continue: gantry group resume {group}"),
         Cause::SharedClientId(_) => "give each its own instance name".to_owned(),
         Cause::SubscriptionsDiffer { .. } => {
-            format!("messages can be dropped; compare them: gantry group clients {group}")
+            format!("messages wait until they agree; compare them: gantry group clients {group}")
         }
         Cause::Abandoned { topic } => {
             format!("if that is intended: gantry group delete {group} --topic {}", shell_word(topic))
@@ -45,6 +45,27 @@ fn unblock(at: &Stall, obstacle: Obstacle, group: &str) -> Vec<String> {
         }
         Obstacle::EarlierMessage => {
             return vec!["take a thread dump of the consumer, and restart it".to_owned()];
+        }
+        Obstacle::OtherFilter => {
+            return vec![
+                "finish the deploy, or give applications with different filters their own consumer groups"
+                    .to_owned(),
+                format!("to compare the filters: gantry group clients {group}"),
+            ];
+        }
+        Obstacle::OldQueue => {
+            return vec![
+                "it continues by itself; check that the other queues move and every broker group runs"
+                    .to_owned(),
+            ];
+        }
+        Obstacle::InvalidFilter => {
+            return Vec::from_iter(
+                at.filter_error
+                    .clone()
+                    .into_iter()
+                    .chain(["correct the filter; the messages wait".to_owned()]),
+            );
         }
         Obstacle::NotFetched => {
             return vec![

@@ -72,6 +72,12 @@ pub enum Obstacle {
     NotFetched,
     /// The consumer may still be busy with a message that was skipped, so this one is not to blame.
     EarlierMessage,
+    /// The message waits for a consumer with another filter.
+    OtherFilter,
+    /// The key has moved, and its older messages come first.
+    OldQueue,
+    /// The broker rejects the consumer's filter.
+    InvalidFilter,
 }
 
 impl Cause {
@@ -121,6 +127,13 @@ impl fmt::Display for Cause {
                     Obstacle::NotFinished => "has this message, and has not finished it",
                     Obstacle::NotFetched => "does not fetch this message",
                     Obstacle::EarlierMessage => "has not continued since the last skip or reset",
+                    Obstacle::OtherFilter => {
+                        "does not select this message, but another consumer's filter does"
+                    }
+                    Obstacle::OldQueue => {
+                        "gets it when the group has consumed the queues that keys have left"
+                    }
+                    Obstacle::InvalidFilter => "has a filter that the broker rejects",
                 };
                 let duration = format::time(at.duration_ms);
                 write!(
@@ -149,7 +162,13 @@ impl Obstacle {
         let is_failing =
             stall.failed > 0 || reports.any(|info| info.failing_queues.contains(&queue_of(stall)));
 
-        let obstacle = if stall.is_reset_pending || (stall.follows_skip && !is_failing) {
+        let obstacle = if stall.awaits_old_queue {
+            Obstacle::OldQueue
+        } else if stall.is_reserved && !is_failing {
+            Obstacle::OtherFilter
+        } else if stall.filter_error.is_some() && !stall.is_in_flight {
+            Obstacle::InvalidFilter
+        } else if stall.is_reset_pending || (stall.follows_skip && !is_failing) {
             Obstacle::EarlierMessage
         } else if is_failing {
             Obstacle::PoisonMessage
@@ -168,6 +187,9 @@ impl Obstacle {
             Obstacle::NotFinished => "not_finished",
             Obstacle::NotFetched => "not_fetched",
             Obstacle::EarlierMessage => "not_continued",
+            Obstacle::OtherFilter => "other_filter",
+            Obstacle::OldQueue => "old_queue",
+            Obstacle::InvalidFilter => "invalid_filter",
         }
     }
 }

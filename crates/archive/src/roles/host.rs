@@ -50,8 +50,6 @@ pub struct Saved {
     /// Where the log ended after a restore that may have lost messages. If this broker becomes the master with that end,
     /// running consumers may be ahead of it.
     pub restored_end: Option<u64>,
-    /// Until this time, in Unix ms, a restarted master resets running consumers again.
-    pub reset_until_ms: i64,
 }
 
 /// How far the store has been copied from [`Settings::source`].

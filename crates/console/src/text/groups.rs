@@ -26,6 +26,9 @@ impl Translate for Cause {
                     Obstacle::NotFinished => "已取到这条消息，但尚未处理完",
                     Obstacle::NotFetched => "没有拉取这条消息",
                     Obstacle::EarlierMessage => "在上次跳过消息或重置位点之后没有继续消费",
+                    Obstacle::OtherFilter => "的过滤条件不匹配这条消息，但另一个消费者的过滤条件匹配",
+                    Obstacle::OldQueue => "要等消费者组读完键迁移前的队列，才会收到这条消息",
+                    Obstacle::InvalidFilter => "的过滤条件被 Broker 拒绝",
                 };
                 format!(
                     "{} 已在位点 {} 停滞 {} 秒：{consumer}{why}",
@@ -81,8 +84,8 @@ impl Text {
                 "它们会消费相同的队列，导致其他队列无人消费。请为每个消费者设置不同的实例名。"
             ),
             Cause::SubscriptionsDiffer { .. } => t!(
-                "Messages can be skipped. Give all consumers of a consumer group the same subscriptions.",
-                "消息可能被跳过。请让同一消费者组内的订阅关系保持一致。"
+                "Messages wait until they agree. Give all consumers of a consumer group the same subscriptions.",
+                "订阅关系一致之前，部分消息会等待。请让同一消费者组内的订阅关系保持一致。"
             ),
             Cause::Abandoned { .. } => t!(
                 "If that is intended, delete these offsets.",
@@ -116,6 +119,18 @@ impl Text {
             Cause::Stuck { obstacle: Obstacle::EarlierMessage, .. } => t!(
                 "Take a thread dump of the consumer, and restart it.",
                 "请保存该消费者的线程堆栈，然后重启它。"
+            ),
+            Cause::Stuck { obstacle: Obstacle::OtherFilter, .. } => t!(
+                "Finish the deploy, or give applications with different filters their own consumer groups.",
+                "请完成本次发布，或让过滤条件不同的应用使用各自的消费者组。"
+            ),
+            Cause::Stuck { obstacle: Obstacle::OldQueue, .. } => t!(
+                "It continues by itself. Check that the other queues move and that every broker group runs.",
+                "该队列会自动继续。请检查其他队列是否在推进，以及所有 Broker 组是否都在运行。"
+            ),
+            Cause::Stuck { obstacle: Obstacle::InvalidFilter, .. } => t!(
+                "Correct the filter; the messages wait. The consumer's log says what is wrong with it.",
+                "请修正过滤条件，消息会一直等待。具体错误请查看消费者的日志。"
             ),
             Cause::SomeQueuesLate { .. } => {
                 t!("Compare the processing times of the consumers below.", "请比较下方各消费者的处理耗时。")

@@ -23,8 +23,8 @@
 //! | `rmq_sys_*`, except Gantry's own | everything, because the readers are unknown |
 //! | the broker's internal records | nothing |
 //!
-//! All persistent MQTT sessions count as one idle group, from the position of the slowest one. So does the future reader
-//! of each topic in [`Snapshot::without_readers`].
+//! Non-durable JMS subscribers count as one connected group. All persistent MQTT sessions count as one idle group, from
+//! the position of the slowest one. So does the future reader of each topic in [`Snapshot::without_readers`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -56,6 +56,10 @@ pub(crate) struct Snapshot {
     pub(crate) unread_lite: BTreeMap<String, u64>,
     /// The topics with messages that a persistent MQTT session has yet to read.
     pub(crate) unread_mqtt: Vec<(String, Idle)>,
+    /// By topic and queue, the offset of the non-durable JMS subscriber that is furthest behind.
+    pub(crate) subscribers: BTreeMap<String, BTreeMap<i32, i64>>,
+    /// The topics that have delayed messages whose order may matter.
+    pub(crate) with_delayed_keys: BTreeSet<String>,
     /// The topics whose messages wait for their first reader, such as a JMS queue that has had no consumer.
     pub(crate) without_readers: BTreeSet<String>,
     /// The delivery offset of each delay level.
@@ -143,9 +147,18 @@ impl Snapshot {
             let future = Reader { unread: lag(topic, |_| None), is_connected: false, consumed: 0 };
             readers.insert(ReaderId::FirstOfTopic(name.to_owned()), future);
         }
+        readers.insert(ReaderId::JmsSubscribers, self.subscribers_of(name, topic));
 
         readers.retain(|_, reader| reader.unread > 0);
         readers
+    }
+
+    /// A queue without a position has no subscriber.
+    fn subscribers_of(&self, name: &str, topic: &Topic) -> Reader {
+        let offsets = self.subscribers.get(name);
+        let unread =
+            lag(topic, |queue| Some(offsets.and_then(|it| it.get(&queue).copied()).unwrap_or(i64::MAX)));
+        Reader { unread, is_connected: true, consumed: offsets.map_or(0, |offsets| offsets.values().sum()) }
     }
 
     /// Returns how many messages of one of its own topics the broker has yet to deliver or resolve.
@@ -246,6 +259,10 @@ pub(crate) fn outstanding(snapshot: &Snapshot) -> Outstanding {
         let before = outstanding.remaining;
         if matches!(kind(name), Kind::Consumable | Kind::DeadLetters) {
             count_readers(snapshot, name, topic, &mut outstanding, &mut lags);
+        }
+        if let unread @ 1.. = snapshot.subscribers_of(name, topic).unread {
+            outstanding.remaining = outstanding.remaining.saturating_add(unread);
+            lags.push((unread, format!("{} on {name}: {unread}", ReaderId::JmsSubscribers)));
         }
         let own = snapshot.unread_by_broker(name, topic);
         if own > 0 {

@@ -24,7 +24,8 @@ const MAX_MQTT_LAG_MS: i64 = 120_000;
 /// The maximum number of open transactions of a master that are searched. No key moves while it has more.
 const MAX_TRANSACTIONS: usize = 16_384;
 
-const TRANSACTIONS: Reader = Reader { unread: 1, is_connected: true, consumed: 0 };
+/// Messages that have yet to be appended to a closing queue.
+const PENDING: Reader = Reader { unread: 1, is_connected: true, consumed: 0 };
 
 /// The queues that keys leave, by index of the broker group and by topic.
 pub(crate) type ClosingQueues = BTreeMap<u32, BTreeMap<String, Range<u32>>>;
@@ -177,10 +178,9 @@ impl Source {
         let mut backlogs = BTreeMap::new();
         for (name, topic) in &snapshot.topics {
             let backlog = if self.transactions.iter().flatten().any(|(_, topic)| topic == name) {
-                Backlog {
-                    ends: BTreeMap::new(),
-                    readers: [(ReaderId::OpenTransactions, TRANSACTIONS)].into(),
-                }
+                Backlog { ends: BTreeMap::new(), readers: [(ReaderId::OpenTransactions, PENDING)].into() }
+            } else if snapshot.with_delayed_keys.contains(name) {
+                Backlog { ends: BTreeMap::new(), readers: [(ReaderId::DelayedMessages, PENDING)].into() }
             } else {
                 let target = self.targets.entry(name.clone()).or_insert_with(|| topic.clone());
                 let ends = target.queues.iter().map(|(id, bounds)| (*id, bounds.max)).collect();
@@ -209,8 +209,12 @@ impl Source {
 
         for half in self.open_transactions().await? {
             if now_ms() - half.stored_at > MAX_LAG_MS {
-                late.entry(half.topic).or_default().insert(ReaderId::OpenTransactions, TRANSACTIONS);
+                late.entry(half.topic).or_default().insert(ReaderId::OpenTransactions, PENDING);
             }
+        }
+
+        for topic in &snapshot.with_delayed_keys {
+            late.entry(topic.clone()).or_default().insert(ReaderId::DelayedMessages, PENDING);
         }
 
         let topics = Vec::from_iter(self.queues.keys());
@@ -244,9 +248,13 @@ impl Source {
         snapshot.topics.clear();
 
         let stats =
-            try_join_limited(self.queues.keys().map(|topic| survey::queues(&self.client, topic))).await?;
-        for ((name, closing), queues) in self.queues.iter().zip(stats) {
-            let closing = queues.into_iter().filter(|(id, _)| closing.contains(&id.cast_unsigned()));
+            try_join_limited(self.queues.keys().map(|topic| survey::topic_stats(&self.client, topic)))
+                .await?;
+        for ((name, closing), stats) in self.queues.iter().zip(stats) {
+            snapshot.subscribers.insert(name.clone(), stats.subscriber_offsets.clone());
+            snapshot.with_delayed_keys.extend(stats.has_delayed_keys.then(|| name.clone()));
+            let closing =
+                stats.into_queues().into_iter().filter(|(id, _)| closing.contains(&id.cast_unsigned()));
             let queues =
                 closing.map(|(id, at)| (id, Bounds { min: at.min_offset, max: at.max_offset })).collect();
             snapshot.topics.insert(name.clone(), Topic { ordered: true, queues });

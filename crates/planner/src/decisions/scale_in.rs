@@ -270,7 +270,10 @@ fn unread_idle(IdleGroup { reader, remaining, .. }: &IdleGroup) -> String {
             "the shared MQTT subscription {reader} has {remaining} messages to read and no clients; connect one, delete \
              its sessions with gantry mqtt, let them expire, or set scaleIn.idleGroups to Drop"
         ),
-        ReaderId::Group { .. } | ReaderId::OpenTransactions => format!(
+        ReaderId::Group { .. }
+        | ReaderId::OpenTransactions
+        | ReaderId::DelayedMessages
+        | ReaderId::JmsSubscribers => format!(
             "consumer group {reader} has {remaining} messages to read and no consumers; start one, delete the consumer \
              group, or set scaleIn.idleGroups to Drop"
         ),

@@ -18,6 +18,10 @@ pub enum ReaderId {
     FirstOfTopic(String),
     /// Stands for uncommitted messages.
     OpenTransactions,
+    /// Stands for messages that will become due in the queues that their keys leave.
+    DelayedMessages,
+    /// All non-durable JMS subscribers.
+    JmsSubscribers,
 }
 
 impl ReaderId {
@@ -35,7 +39,11 @@ impl ReaderId {
     pub fn group_name(&self) -> Option<&str> {
         match self {
             ReaderId::Group { name, .. } | ReaderId::MqttShare { name, .. } => Some(name),
-            ReaderId::MqttSessions | ReaderId::FirstOfTopic(_) | ReaderId::OpenTransactions => None,
+            ReaderId::MqttSessions
+            | ReaderId::FirstOfTopic(_)
+            | ReaderId::OpenTransactions
+            | ReaderId::DelayedMessages
+            | ReaderId::JmsSubscribers => None,
         }
     }
 
@@ -62,6 +70,8 @@ impl fmt::Display for ReaderId {
             ReaderId::MqttSessions => out.write_str("MQTT sessions"),
             ReaderId::FirstOfTopic(topic) => write!(out, "topic {topic}"),
             ReaderId::OpenTransactions => out.write_str("open transactions"),
+            ReaderId::DelayedMessages => out.write_str("delayed messages"),
+            ReaderId::JmsSubscribers => out.write_str("JMS subscribers"),
         }
     }
 }

@@ -32,7 +32,10 @@ impl Wait {
     /// Returns whether an administrator must act.
     pub(crate) fn is_blocked(&self) -> bool {
         match self {
-            Wait::Readers(readers) => readers.iter().any(|reader| reader.offline_for.is_some()),
+            // An application that keeps sending delayed messages never lets them end.
+            Wait::Readers(readers) => readers
+                .iter()
+                .any(|late| late.offline_for.is_some() || late.reader == ReaderId::DelayedMessages),
             wait => matches!(wait, Wait::Obstacle(_)),
         }
     }
@@ -87,6 +90,12 @@ fn describe(LateReader { reader, offline_for }: &LateReader) -> String {
             "persistent MQTT sessions have unread messages (connect or delete them)".to_owned()
         }
         ReaderId::OpenTransactions => "open transactions must be committed or rolled back".to_owned(),
+        ReaderId::DelayedMessages => {
+            "its delayed messages must become due (stop sending new ones, or run gantry topic create \
+             --ordered=false if the topic needs no order)"
+                .to_owned()
+        }
+        ReaderId::JmsSubscribers => "JMS subscribers must catch up".to_owned(),
         ReaderId::FirstOfTopic(topic) => format!(
             "no consumer group has read its messages (consume them, run gantry topic create {topic} --ordered=false if \
              it needs no order, or set scaleIn.idleGroups to Drop and scaleIn.ignoreIdleGroupsAfter)"

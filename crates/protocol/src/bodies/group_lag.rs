@@ -80,6 +80,12 @@ pub struct Stall {
     pub is_reset_pending: bool,
     /// Whether the message before this one was skipped.
     pub follows_skip: bool,
+    /// Whether the consumer's filter rejects the message, and that of another consumer selects it.
+    pub is_reserved: bool,
+    /// Whether its key has moved here, and the group has yet to consume the old queue.
+    pub awaits_old_queue: bool,
+    /// Why the broker rejects the group's filter.
+    pub filter_error: Option<String>,
     /// Failed POP deliveries of the message.
     pub failed: i32,
 }

@@ -46,7 +46,7 @@ pub struct SubscriptionData {
     pub expression_type: String,
     /// The expression: `*`, `a || b`, or SQL.
     pub sub_string: String,
-    /// Milliseconds; of two subscriptions to one topic the higher wins.
+    /// When it last changed or its consumer rebalanced, in Unix ms by the clock of the client.
     pub sub_version: i64,
     pub tags_set: BTreeSet<String>,
     pub topic: String,

@@ -25,6 +25,9 @@ pub struct ConsumeStats {
     /// Gantry extension: the FIFO topics that the group reads without keeping their order.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unordered_topics: Vec<String>,
+    /// Gantry extension: by topic, the revision of the first move of keys whose old queues the group has yet to consume.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub unread_moves: BTreeMap<String, u32>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,6 +53,12 @@ pub struct TopicStatsTable {
     /// Gantry extension: the topic's messages do not expire, because it has yet to get a consumer group.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub awaits_first_group: bool,
+    /// Gantry extension: delayed messages whose order may matter are not due yet.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_delayed_keys: bool,
+    /// Gantry extension: by queue id, the offset of the non-durable JMS subscriber that is furthest behind.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub subscriber_offsets: BTreeMap<i32, i64>,
 }
 
 impl TopicStatsTable {

@@ -2,6 +2,7 @@
 //! extension). Brokers use the same form in their table, their log and the archive.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
@@ -34,6 +35,49 @@ pub struct Subscription {
     /// Only on a dead-letter topic, for the brokers' own group.
     #[serde(skip_serializing_if = "ResentLetters::is_empty")]
     pub resent: ResentLetters,
+    /// The queues in which running consumers have yet to be moved to the stored offset, in order.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub pending_resets: Vec<PendingResets>,
+    /// Only for the brokers' own group.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub order: Option<Box<OrderFacts>>,
+}
+
+/// What a broker group knows about a topic that matters when its keys move.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct OrderFacts {
+    /// No delayed message becomes due after this time, in Unix ms.
+    pub delayed_until_ms: i64,
+    /// The same for those with a sharding key.
+    pub keyed_until_ms: i64,
+    /// Oldest first.
+    pub moves: Vec<KeyMove>,
+}
+
+/// One broker group's part in a move of keys. Positions are physical offsets.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct KeyMove {
+    /// That of the queue list after the move.
+    pub revision: u32,
+    /// The queues that keys have left, and the end of those keys' messages.
+    pub closed: Range<u32>,
+    pub closed_at: u64,
+    /// The queues that have got keys, and the start of those keys' messages.
+    pub opened: Range<u32>,
+    pub opened_at: u64,
+}
+
+/// The queues from `first` to `last`, whose offsets were reset.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct PendingResets {
+    pub first: i32,
+    pub last: i32,
+    /// Whether consumers before the offset stay where they are.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_rewind: bool,
 }
 
 impl Subscription {

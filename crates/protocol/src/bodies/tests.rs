@@ -335,6 +335,7 @@ fn locks() {
 #[test]
 fn statistics_have_whole_queues_as_keys() {
     let stats = ConsumeStats {
+        unread_moves: Default::default(),
         consume_tps: 0.5,
         deleted_unread: BTreeMap::new(),
         skipped: BTreeMap::new(),

@@ -28,6 +28,12 @@ headers! {
         attributes: Option<Cow<'a, str>> = "attributes",
     }
 
+    /// UPDATE_AND_CREATE_TOPIC_LIST (18). The body has the topics.
+    CreateTopics {
+        /// A Gantry extension: whether a lower queue count also applies to queues that store messages.
+        removes_used_queues: bool = "removesUsedQueues" or false,
+    }
+
     /// GET_ALL_TOPIC_CONFIG (21) and GET_ALL_SUBSCRIPTIONGROUP_CONFIG (201), from clients that read in pages (5.3.4 and later).
     GetPage {
         /// Index of the first topic, in name order.

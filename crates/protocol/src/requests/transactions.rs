@@ -20,6 +20,8 @@ headers! {
         msg_id: Option<Cow<'a, str>> = "msgId",
         /// The transaction id from the response to the half message.
         transaction_id: Option<Cow<'a, str>> = "transactionId",
+        /// Whether it is the answer to a check.
+        from_check: bool = "fromTransactionCheck" or false,
     }
 
     /// CHECK_TRANSACTION_STATE (39): the broker requests a transaction's state from its producer. The body is the half

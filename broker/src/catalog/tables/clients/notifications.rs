@@ -30,6 +30,14 @@ pub(super) struct Postponed {
 }
 
 impl Clients {
+    /// Makes the members of a group rebalance at a later time.
+    pub fn notify_at(&self, group: &str, time: Instant) {
+        let mut inner = self.inner.lock();
+        if inner.consumers.contains_key(group) && inner.postponed.groups.insert((time, group.to_owned())) {
+            inner.postponed.added.notify_one();
+        }
+    }
+
     /// Sends the notifications that wait for the end of a pause, until it is cancelled.
     pub async fn send_postponed(&self) {
         let added = self.inner.lock().postponed.added.clone();

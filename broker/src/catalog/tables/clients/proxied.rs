@@ -1,6 +1,6 @@
 //! Clients behind proxies, each registered under a synthetic connection id. Producers share the table of direct
 //! producers and get transaction checks like them. Consumers have a separate table: otherwise pull consumers would
-//! leave queues to them in a rebalance, and have their subscriptions overwritten.
+//! leave queues to them in a rebalance.
 
 use std::collections::HashMap;
 use std::time::Instant;
@@ -20,7 +20,7 @@ pub(super) const MAX_PROXIED_BYTES: usize = 1 << 30;
 
 #[derive(Default)]
 pub(super) struct Proxied {
-    consumers: Inner,
+    pub consumers: Inner,
     /// Synthetic connection id of each client id, per proxy connection.
     numbers: HashMap<u64, HashMap<String, u64>>,
     issued: u64,
@@ -70,8 +70,10 @@ impl Clients {
                 language: language_name(language_byte(&connection.language)),
                 version: connection.version,
                 mailbox: peer.mailbox.clone(),
+                joined: now,
                 last_seen: now,
-                topics: Vec::new(),
+                filters: Vec::new(),
+                is_broadcasting: false,
                 reservation: Reservation::default(),
             };
 
@@ -88,7 +90,8 @@ impl Clients {
     pub(super) fn on_proxy_closed(&self, connection: u64) {
         let mut proxied = self.proxied.lock();
         for (_, number) in proxied.numbers.remove(&connection).into_iter().flatten() {
-            remove([&mut proxied.consumers, &mut self.inner.lock()], number);
+            proxied.consumers.on_closed(number, |_| false);
+            self.inner.lock().remove(number, |_| false);
         }
     }
 

@@ -1,19 +1,20 @@
 //! Adds members to groups within a budget, and removes those whose user has lost its permissions.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
+use std::time::Instant;
 
 use access::Authorizer;
-use protocol::bodies::heartbeat::{ConsumerData, SubscriptionData};
+use protocol::bodies::heartbeat::{ConsumeType, ConsumerData, MessageModel};
 
+use super::filters::{GroupFilters, OwnFilter, Source};
 use super::{Clients, Consumers, Inner, Member, Members};
-use crate::base::budget::{Budget, Reservation};
+use crate::base::budget::Budget;
 use crate::base::error::ResponseError;
 use crate::catalog::tables::usage::string_bytes;
 
-/// Approximate memory of a member, a consumer group and a subscription, without their strings.
+/// Approximate memory of a member and of a consumer group, without their strings.
 const MEMBER_BYTES: usize = 320;
 const GROUP_BYTES: usize = 1024;
-const SUBSCRIPTION_BYTES: usize = 128;
 
 impl Clients {
     /// Removes the members whose heartbeat would now be denied. Proxies do this for their own clients.
@@ -53,7 +54,12 @@ impl Inner {
         mut member: Member,
     ) -> Result<(bool, bool), ResponseError> {
         let name = &data.group_name;
-        let sent = &data.subscription_data_set;
+        if let Some(group) =
+            self.consumers.get_mut(name).filter(|_| data.consume_type != ConsumeType::ConsumeActively)
+        {
+            group.pulling_since = member.last_seen;
+        }
+
         let known = self.consumers.get_mut(name).and_then(|group| group.members.get_mut(&connection));
         if without_sub {
             let Some(known) = known else { return Ok((false, true)) };
@@ -62,37 +68,34 @@ impl Inner {
             return budget.resize(&mut known.reservation, bytes).map(|()| (false, false));
         }
 
-        member.topics = sent.iter().map(|subscription| subscription.topic.clone()).collect();
         let is_listed = known.as_ref().is_some_and(|known| known.client_id == member.client_id);
-        let joining = member.renew_or_reserve(budget, name, known)?;
-        let group = self.consumers.entry(name.clone()).or_insert_with(|| Consumers {
-            consume_type: data.consume_type,
-            message_model: data.message_model,
-            from_where: data.consume_from_where,
-            subscriptions: BTreeMap::new(),
-            members: HashMap::new(),
-            list: None,
-            paused_until: None,
-            reservation: Reservation::default(),
+        // A member that cannot grow must not expire.
+        let old_filters = known.map_or_else(Vec::new, |known| {
+            known.last_seen = member.last_seen;
+            known.filters.clone()
         });
+
+        let mut created = None;
+        let group = match self.consumers.get_mut(name) {
+            Some(group) => group,
+            None => created.insert(Consumers::new(budget, data, member.last_seen)?),
+        };
+        let source = Source { language: member.language, is_proxied: member.peer != connection };
+        let new_filters = group.filters.share(budget, data, source)?;
+        member.filters = new_filters.clone();
+        member.is_broadcasting = data.message_model == MessageModel::Broadcasting;
+        let joining = member.renew_or_reserve(budget, name, group.members.get_mut(&connection))?;
+
         group.list.take_if(|_| !is_listed);
-
-        let bytes = group.bytes_with(sent);
-        if let Err(error) = budget.resize(&mut group.reservation, bytes) {
-            if group.members.is_empty() {
-                self.consumers.remove(name);
-            }
-            return Err(error);
-        }
-
         group.consume_type = data.consume_type;
         group.message_model = data.message_model;
         group.from_where = data.consume_from_where;
-        let changed = group.update(sent) || joining.is_some();
+        let changed = group.filters.replace(&old_filters, &new_filters) || joining.is_some();
         if let Some(member) = joining {
             group.members.insert(connection, member);
             self.of_connection.entry(connection).or_default().0.insert(name.clone());
         }
+        self.consumers.extend(created.map(|group| (name.clone(), group)));
         Ok((changed, false))
     }
 
@@ -122,7 +125,8 @@ impl Member {
     ) -> Result<Option<Box<Member>>, ResponseError> {
         let bytes = MEMBER_BYTES
             + 2 * group.len()
-            + string_bytes(self.topics.iter().chain([&self.client_id, &self.addr]));
+            + self.filters.len() * size_of::<OwnFilter>()
+            + string_bytes([&self.client_id, &self.addr]);
         let Some(known) = known else {
             return Ok(Some(Box::new(Member { reservation: budget.reserve(bytes)?, ..self })));
         };
@@ -130,34 +134,32 @@ impl Member {
         // A member that cannot grow must not expire.
         known.last_seen = self.last_seen;
         budget.resize(&mut known.reservation, bytes)?;
-        **known = Member { reservation: std::mem::take(&mut known.reservation), ..self };
+        **known =
+            Member { joined: known.joined, reservation: std::mem::take(&mut known.reservation), ..self };
         Ok(None)
     }
 }
 
 impl Consumers {
-    /// Estimates the memory of the group after [`Consumers::update`], which retains subscriptions of a higher version.
-    fn bytes_with(&self, sent: &[SubscriptionData]) -> usize {
-        let bytes = |new: &SubscriptionData| {
-            let kept = self
-                .subscriptions
-                .get(&new.topic)
-                .filter(|old| old.sub_version >= new.sub_version)
-                .unwrap_or(new);
-            // The topic is also the key.
-            let texts = [&kept.topic, &kept.topic, &kept.sub_string, &kept.expression_type];
-            SUBSCRIPTION_BYTES
-                + string_bytes(kept.tags_set.iter().chain(texts))
-                + kept.code_set.len() * size_of::<u64>()
-        };
-        GROUP_BYTES + sent.iter().map(bytes).sum::<usize>()
+    fn new(budget: &Budget, data: &ConsumerData, now: Instant) -> Result<Consumers, ResponseError> {
+        Ok(Consumers {
+            consume_type: data.consume_type,
+            message_model: data.message_model,
+            from_where: data.consume_from_where,
+            filters: GroupFilters::default(),
+            pulling_since: now,
+            members: HashMap::new(),
+            list: None,
+            paused_until: None,
+            _reservation: budget.reserve(GROUP_BYTES)?,
+        })
     }
 }
 
 /// Returns the connections of the members that lack a permission. `group` is `None` for producers, which need none.
 fn revoked(authorizer: &Authorizer, group: Option<&str>, members: &Members) -> impl Iterator<Item = u64> {
     members.iter().filter_map(move |(connection, member)| {
-        let topics = member.topics.iter().map(String::as_str);
+        let topics = member.filters.iter().map(|own| own.filter.data.topic.as_str());
         member.reservation.tenant()?.check(authorizer, group, topics).is_err().then_some(*connection)
     })
 }

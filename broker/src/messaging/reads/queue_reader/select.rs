@@ -27,7 +27,7 @@ impl QueueReader<'_> {
     /// Adds the index entries that a query selects to `chosen`, which must be empty.
     pub(super) fn select(&self, query: &Query<'_>, chosen: &mut Vec<Entry>) -> Result<Records, Failure> {
         let mut scan = Scan::new(query);
-        if query.selector.expression.is_some() || query.retries_of.is_some() {
+        if query.selector.expression.is_some() || query.retries_of.is_some() || query.reserved.is_some() {
             self.select_by_properties(&mut scan, chosen)?;
         } else {
             self.select_by_tags(&mut scan, chosen)?;
@@ -113,6 +113,9 @@ impl QueueReader<'_> {
                 let (record, remaining) = rest.split_at(entry.size as usize);
                 rest = remaining;
                 let Decoded::Record(record) = message::decode(record, record.len()) else { continue };
+                if scan.stops_before(&record) {
+                    break;
+                }
                 if scan.query.matches(entry, &record) {
                     if !scan.take(entry.size) {
                         break;
@@ -172,7 +175,7 @@ pub(super) fn archived<'b>(block: &'b archive::pack::Records, query: &Query<'_>)
     let mut chosen = Vec::new();
 
     for (record, bytes) in cold::decode_all(&block.bytes) {
-        if scan.is_done(block.offsets.end) {
+        if scan.is_done(block.offsets.end) || scan.stops_before(&record) {
             break;
         }
         if query.is_visible(&record) && query.selector.matches(&record) {
@@ -215,8 +218,19 @@ impl<'a> Scan<'a> {
     }
 
     fn is_done(&self, end: u64) -> bool {
-        let Records { count, next, is_cut, .. } = self.records;
-        is_cut || count >= self.query.max_messages || next >= end.min(self.query.from + MAX_SCANNED)
+        let Records { count, next, is_cut, is_reserved, .. } = self.records;
+        is_cut
+            || is_reserved
+            || count >= self.query.max_messages
+            || next >= end.min(self.query.from + MAX_SCANNED)
+    }
+
+    fn stops_before(&mut self, record: &Record<'_>) -> bool {
+        self.records.is_reserved = self
+            .query
+            .reserved
+            .is_some_and(|reserved| self.query.is_visible(record) && reserved.contains(record));
+        self.records.is_reserved
     }
 
     /// Counts a matching message. Returns false if the response is full, and the scan must stop before it.

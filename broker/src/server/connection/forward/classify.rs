@@ -34,6 +34,6 @@ pub(super) fn need(broker: &Broker, frame: &FrameView<'_>) -> Option<MasterNeed>
 fn can_serve_pull(broker: &Broker, frame: &FrameView<'_>) -> bool {
     let Ok(pull) = PullMessage::decode(&frame.header.ext) else { return true };
     let knows_filter = pull.sys_flag & PULL_SUBSCRIPTION != 0
-        || broker.clients.subscription(&pull.consumer_group, &pull.topic).is_some();
+        || broker.clients.message_model(&pull.consumer_group).is_some();
     knows_filter && broker.live.load().slave_read
 }

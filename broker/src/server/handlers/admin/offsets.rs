@@ -22,6 +22,7 @@ use crate::messaging::consumption::lag::{self, Progress};
 use crate::messaging::consumption::unordered::is_read_concurrently;
 use crate::messaging::consumption::{scan, skipped};
 use crate::messaging::reads::cold::{self, Estimate};
+use crate::messaging::reads::moved_keys;
 use crate::messaging::response::HandlerResult;
 use crate::server::broker::Broker;
 use crate::server::handlers::queue_offset;
@@ -68,6 +69,8 @@ pub fn consume_stats(
             scan::count(&broker.consumption_context, &r.consumer_group, &topic);
         }
 
+        let unread_move = moved_keys::first_unread(broker, &r.consumer_group, &topic);
+        stats.unread_moves.extend(unread_move.map(|revision| (topic.clone(), revision)));
         stats.consume_tps += broker.stats.per_second("GROUP_GET_NUMS", &key(&topic, &r.consumer_group));
         let queues = lag::progress(broker, &broker.pop, &r.consumer_group, &topic, config.read_queue_nums);
         for (id, progress) in (0..).zip(&queues) {
@@ -246,7 +249,7 @@ fn target_offset(broker: &Broker, r: &InvokeResetOffset<'_>, queue_id: i32) -> R
         let remark = format!("Target offset {offset} not in consume queue range [{min}-{max}]");
         return Err(ResponseError::failed(remark));
     }
-    Ok(offset)
+    Ok(offset.min(max))
 }
 
 /// Returns a queue's offset at the requested time, or its maximum offset if the time is negative.

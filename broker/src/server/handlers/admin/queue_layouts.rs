@@ -12,11 +12,11 @@ use queue_list::{LayoutState, declared, is_state_attribute};
 use super::topics;
 use crate::base::clock::now_ms;
 use crate::base::error::ResponseError;
-use crate::catalog::limits;
 use crate::catalog::metadata::Change;
 use crate::catalog::ordered_use::{awaiting_consumers, has_offsets};
 use crate::catalog::paused_queues::{self, QueueEnds};
 use crate::catalog::tables::topics::with_queue_list;
+use crate::catalog::{key_moves, limits};
 use crate::server::broker::Broker;
 
 /// Returns whether [`list`] may return anything. Never blocks on I/O.
@@ -68,7 +68,12 @@ pub fn set(broker: &Broker, request: &SetQueueLayout) -> Result<(), ResponseErro
         LayoutState::read(&request.state).map_err(|error| ResponseError::invalid(error.to_string()))?;
     limits::check_topics(broker, &[updated(broker, request, state.as_ref())?])?;
 
-    if !request.consumed_ends.is_empty() {
+    let stored = broker.topics.get(name).map(|topic| paused_queues::read_state(&topic));
+    let before = stored.and_then(Result::ok).flatten();
+    let is_step = before
+        .zip(state.as_ref())
+        .is_some_and(|(before, after)| key_moves::on_step(broker, name, &before, after));
+    if is_step || !request.consumed_ends.is_empty() {
         // The next master must not deliver these messages again after the newer ones.
         broker.persist_offsets().map_err(ResponseError::failed)?;
         broker.metadata.log_offsets(broker, &broker.offsets).map_err(ResponseError::failed)?;

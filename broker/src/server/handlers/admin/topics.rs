@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use protocol::bodies::stats::{TopicOffset, TopicStatsTable};
 use protocol::bodies::topic_config::{
@@ -10,14 +11,15 @@ use protocol::bodies::topic_config::{
 };
 use protocol::bodies::topic_list::TopicList;
 use protocol::json::JsonBody;
-use protocol::requests::{CreateTopic, GetPage, GetPageReply, TopicName};
+use protocol::requests::{CreateTopic, CreateTopics, GetPage, GetPageReply, TopicName};
 
 use super::{attributes, pages};
+use crate::base::clock::blocking;
 use crate::base::error::ResponseError;
-use crate::catalog::limits;
 use crate::catalog::tables::MAX_CONFIG;
 use crate::catalog::tables::topics::{MAX_QUEUES, check_name, queues_in_use};
 use crate::catalog::tables::usage::Size;
+use crate::catalog::{key_moves, limits};
 use crate::messaging::consumption::cascade;
 use crate::messaging::pop::revive;
 use crate::messaging::reads::archive_retention;
@@ -26,6 +28,9 @@ use crate::messaging::reads::cold::{self, Estimate};
 use crate::messaging::response::HandlerResult;
 use crate::messaging::unread;
 use crate::server::broker::Broker;
+
+/// Far longer than the time between the check of a send and its append.
+const APPEND_TIME: Duration = Duration::from_millis(200);
 
 /// Creates or updates a topic.
 pub fn put(broker: &Broker, r: CreateTopic<'_>) -> Result<(), ResponseError> {
@@ -46,11 +51,11 @@ pub fn put(broker: &Broker, r: CreateTopic<'_>) -> Result<(), ResponseError> {
     };
 
     check_config(broker, &topic)?;
-    broker.put_topic(topic)
+    put_keeping_used_queues(broker, vec![topic])
 }
 
 /// Creates or updates several topics. All are validated before any is stored.
-pub fn put_list(broker: &Broker, list: CreateTopicList) -> Result<(), ResponseError> {
+pub fn put_list(broker: &Broker, r: &CreateTopics, list: CreateTopicList) -> Result<(), ResponseError> {
     let mut list = list.topic_config_list;
     let mut bytes = 0;
     for topic in &mut list {
@@ -61,7 +66,46 @@ pub fn put_list(broker: &Broker, list: CreateTopicList) -> Result<(), ResponseEr
     }
 
     list.iter().try_for_each(|t| check_config(broker, t))?;
-    broker.put_topics(list)
+    if r.removes_used_queues { broker.put_topics(list) } else { put_keeping_used_queues(broker, list) }
+}
+
+/// Stores topics, but leaves every queue readable that has messages. Tools such as `mqadmin updateTopic` send their default
+/// counts with each update. A rejection would fail a set-up script that runs again.
+fn put_keeping_used_queues(broker: &Broker, mut topics: Vec<TopicConfig>) -> Result<(), ResponseError> {
+    let keep_used = |topic: &mut TopicConfig| {
+        let is_archived = cold::covers(broker, &topic.topic_name);
+        let queues = broker.store.queues_of(&topic.topic_name);
+        let used =
+            queues.iter().filter(|queue| queue.next() > if is_archived { 0 } else { queue.bounds().0 });
+        let needed = used.map(|queue| queue.id.cast_signed() + 1).max().unwrap_or(0);
+        let is_raised = needed > topic.read_queue_nums;
+        topic.read_queue_nums = topic.read_queue_nums.max(needed);
+        is_raised
+    };
+
+    let mut shrinking = Vec::new();
+    for topic in &mut topics {
+        let stored = broker.topics.get(&topic.topic_name).map_or(0, |stored| stored.read_queue_nums);
+        if topic.read_queue_nums < stored {
+            keep_used(topic);
+            // Queues that were given up earlier stay so.
+            topic.read_queue_nums = topic.read_queue_nums.min(stored);
+        }
+        shrinking.extend((topic.read_queue_nums < stored).then(|| (topic.topic_name.clone(), stored)));
+    }
+    broker.put_topics(topics)?;
+    if shrinking.is_empty() {
+        return Ok(());
+    }
+
+    // A send that was checked just before the change may still be appended.
+    blocking(|| std::thread::sleep(APPEND_TIME));
+    let late = shrinking.into_iter().filter_map(|(name, before)| {
+        let mut topic = Arc::unwrap_or_clone(broker.topics.get(&name)?);
+        keep_used(&mut topic)
+            .then(|| TopicConfig { read_queue_nums: topic.read_queue_nums.min(before), ..topic })
+    });
+    broker.put_topics(late.collect())
 }
 
 pub(super) fn check_config(broker: &Broker, topic: &TopicConfig) -> Result<(), ResponseError> {
@@ -149,7 +193,13 @@ pub fn stats(broker: &Broker, r: &TopicName<'_>) -> Result<Estimate<TopicStatsTa
     let topic = find(broker, &r.topic)?;
     let topic_put_tps = broker.stats.per_second("TOPIC_PUT_NUMS", &r.topic);
     let awaits_first_group = unread::awaits_first_group(broker, &topic);
-    let mut table = TopicStatsTable { topic_put_tps, awaits_first_group, ..Default::default() };
+    let mut table = TopicStatsTable {
+        topic_put_tps,
+        awaits_first_group,
+        has_delayed_keys: key_moves::has_delayed_keys(broker, &topic),
+        subscriber_offsets: broker.subscribers.positions(&r.topic.as_ref().into()),
+        ..Default::default()
+    };
     let mut is_pending = false;
 
     for id in 0..queues_in_use(&topic) {

@@ -7,19 +7,20 @@ use access::Rate;
 use protocol::codes::ResponseCode;
 use protocol::frame;
 use protocol::requests::PullMessageReply;
-use store::Entry;
+use store::{Entry, Queue};
 
 use super::decide::{Action, Finding, decide_action, decide_position};
 use super::{Allowed, Buffers, Outcome, check_permission};
 use crate::base::caller::Caller;
-use crate::base::clock::blocking;
+use crate::base::clock::{blocking, now_ms};
 use crate::base::error::{Medium, ResponseError};
 use crate::log::role::Role;
 use crate::messaging::reads::checks::unknown_topic;
-use crate::messaging::reads::pull::Pull;
+use crate::messaging::reads::pull::{Pull, Sharing};
 use crate::messaging::reads::queue_reader::{Query, QueueReader, Read, Records, Room};
+use crate::messaging::reads::reserved::{Consumer, Reserved};
 use crate::messaging::reads::suggest::ServingRole;
-use crate::messaging::reads::{cold, in_memory};
+use crate::messaging::reads::{cold, in_memory, moved_keys};
 use crate::messaging::subscriptions::deleted_unread;
 use crate::server::broker::Broker;
 
@@ -93,10 +94,18 @@ impl Attempt<'_> {
         let Attempt { caller, pull, allowed, .. } = *self;
         let Ok(from) = u64::try_from(pull.offset) else { return self.on_empty(self.position(), out) };
         self.min = self.min.min(from);
+        if self.broker.offsets.subscriptions.has_moves() && self.awaits_old_queues(from) {
+            return self.on_held(out);
+        }
 
         let finding = match self.encode_records(from, entries, out) {
             Ok(Read::Records(records)) if records.count > 0 => {
                 return Outcome::Responded(ResponseCode::SUCCESS);
+            }
+            Ok(Read::Records(records)) if records.is_reserved && records.next == from => {
+                let released = pull.reader.as_ref().and_then(|reader| reader.on_stop(from, now_ms()));
+                let Some(next) = released else { return self.on_held(out) };
+                Finding::Scanned(next)
             }
             Ok(Read::Records(records)) => {
                 self.is_far_behind = self.are_old(&records);
@@ -130,9 +139,12 @@ impl Attempt<'_> {
         out: &mut Vec<u8>,
     ) -> Result<Read, ResponseError> {
         let Attempt { broker, caller, pull, .. } = *self;
+        let is_unshared = pull.sharing == Sharing::Unfiltered || from >= self.reader.max;
+        let reserved = if is_unshared { None } else { self.reserved() };
         let query = Query {
             from,
             selector: &pull.selector,
+            reserved: reserved.as_deref(),
             retries_of: pull.hides_pop_retries.then_some(&pull.group.group_name),
             max_messages: pull.max_messages,
             room: Room::of(pull.max_bytes),
@@ -160,6 +172,49 @@ impl Attempt<'_> {
             broker.rates.got.fetch_add(count as u64, Ordering::Relaxed);
         }
         Ok(read)
+    }
+
+    /// Looks at the group's filters in each attempt, because a member may join while the pull is suspended.
+    #[inline(never)]
+    fn reserved(&self) -> Option<Box<Reserved>> {
+        let Attempt { broker, pull, .. } = *self;
+        let consumer = Consumer { connection: pull.connection, group: &pull.group.group_name };
+        let reserved = match pull.sharing {
+            Sharing::Unfiltered => None,
+            Sharing::Filtered(digest) => Reserved::in_topic(
+                broker,
+                &broker.expressions,
+                consumer,
+                &pull.queue.topic,
+                &pull.selector,
+                digest,
+            ),
+            Sharing::Retries => Reserved::in_retries(broker, &broker.expressions, consumer),
+        };
+        reserved.map(Box::new)
+    }
+
+    /// Ends an orderly consumer's read before the messages of moved keys. Returns whether that leaves it nothing.
+    #[cold]
+    fn awaits_old_queues(&mut self, from: u64) -> bool {
+        let Attempt { broker, pull, .. } = *self;
+        let group = &pull.group.group_name;
+        if from >= self.reader.max || !is_locked(broker, group, &pull.queue) {
+            return false;
+        }
+
+        let limit = moved_keys::limit(broker, group, &pull.queue, from);
+        self.reader.max = self.reader.max.min(limit.unwrap_or(u64::MAX));
+        limit == Some(from)
+    }
+
+    /// For this consumer, the queue ends here for now.
+    #[cold]
+    fn on_held(&self, out: &mut Vec<u8>) -> Outcome {
+        match self.on_empty(Finding::End, out) {
+            Outcome::Suspended(_) => Outcome::Held,
+            outcome => outcome,
+        }
     }
 
     fn on_empty(&self, finding: Finding, out: &mut Vec<u8>) -> Outcome {
@@ -194,7 +249,26 @@ impl Attempt<'_> {
             return Finding::End;
         }
 
-        decide_position(pull.offset, min..max, responder, || broker.store.was_deleted(&pull.queue.topic))
+        decide_position(pull.offset, min..max, responder, || self.group_position())
+    }
+
+    /// Returns how far the pull's group is known to have read the queue in this store.
+    #[cold]
+    fn group_position(&self) -> Option<u64> {
+        let Attempt { broker, pull, .. } = *self;
+        let group = &pull.group.group_name;
+        if broker.clients.is_broadcasting(pull.connection, group) {
+            // It has no stored offset. If the log has lost its end, it has read everything before that.
+            let truncations = broker.mqtt.truncations.get();
+            let lost_from = truncations.lowest_after(truncations.last_ms() - 1);
+            return lost_from.map(|physical| blocking(|| pull.queue.offset_at(physical)));
+        }
+
+        let committed = broker.offsets.get(group, &pull.queue.topic, pull.queue.id as i32);
+        match committed {
+            Some(offset) => offset.try_into().ok(),
+            None => pull.reader.as_ref().map(|reader| reader.delivered_to()),
+        }
     }
 
     fn is_archived(&self) -> bool {
@@ -241,6 +315,10 @@ impl Attempt<'_> {
         }
         if action == Action::Redirect { Outcome::Redirected(code) } else { Outcome::Responded(code) }
     }
+}
+
+fn is_locked(broker: &Broker, group: &str, queue: &Queue) -> bool {
+    broker.locks.is_held(group, &broker.message_queue(&queue.topic, queue.id.cast_signed()))
 }
 
 /// Returns whether another master may have confirmed the queue up to the pull's offset, beyond what this broker has

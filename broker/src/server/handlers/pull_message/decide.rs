@@ -50,19 +50,21 @@ pub fn decide_action(finding: Finding, offset: u64, allowed: Allowed) -> Action 
     }
 }
 
-/// Classifies an offset that is outside a queue's bounds. If the topic was recreated, an offset past the end belongs to
-/// the old queue and is moved to the start.
+/// Classifies an offset that is outside a queue's bounds. One past the end comes from a topic, a store or a log that is
+/// gone. Its consumer has not seen the messages that are here now, except those before its `group_position`.
 pub fn decide_position(
     offset: i64,
     bounds: Range<u64>,
     role: ServingRole,
-    was_recreated: impl FnOnce() -> bool,
+    group_position: impl FnOnce() -> Option<u64>,
 ) -> Finding {
     let Range { start: min, end: max } = bounds;
     match u64::try_from(offset) {
         Ok(offset) if offset == max => Finding::End,
         Ok(offset) if offset > max && role.may_lack_messages() => Finding::End,
-        Ok(offset) if offset > max => Finding::Moved(if was_recreated() { min } else { max }),
+        Ok(offset) if offset > max => {
+            Finding::Moved(group_position().filter(|at| (min..=max).contains(at)).unwrap_or(min))
+        }
         _ => Finding::Moved(min),
     }
 }
@@ -83,13 +85,19 @@ mod tests {
             (-1, 10, 25, Finding::Moved(10)),
             (25, 25, 25, Finding::End),
         ] {
-            assert_eq!(decide_position(offset, min..max, master, || false), want, "{offset} in {min}..{max}");
+            assert_eq!(
+                decide_position(offset, min..max, master, || Some(25)),
+                want,
+                "{offset} in {min}..{max}"
+            );
         }
-        assert_eq!(
-            decide_position(12, 0..3, master, || true),
-            Finding::Moved(0),
-            "offset of a deleted topic"
-        );
+        for (committed, want) in [(None, 0), (Some(2), 2), (Some(12), 0)] {
+            assert_eq!(
+                decide_position(12, 0..3, master, || committed),
+                Finding::Moved(want),
+                "{committed:?}"
+            );
+        }
     }
 
     #[test]
@@ -102,7 +110,7 @@ mod tests {
             (3, 10, 25, Finding::Moved(10)),
             (-1, 10, 25, Finding::Moved(10)),
         ] {
-            assert_eq!(decide_position(offset, min..max, slave, || true), want, "{offset} in {min}..{max}");
+            assert_eq!(decide_position(offset, min..max, slave, || None), want, "{offset} in {min}..{max}");
         }
     }
 

@@ -15,6 +15,8 @@ import org.apache.rocketmq.remoting.protocol.heartbeat.MessageModel;
 final class Outcomes {
     private static final String TOPIC = "payments";
     private static final MessageSelector PAID = MessageSelector.byTag("paid");
+    /** Its group has another filter too, so the messages wait until it has left. */
+    private static DefaultMQPushConsumer canary;
 
     private Outcomes() { }
 
@@ -26,6 +28,7 @@ final class Outcomes {
         popping.setClientRebalance(false);
         DefaultMQPushConsumer broadcasting = clients.concurrent("broadcast", TOPIC, PAID, key -> true);
         broadcasting.setMessageModel(MessageModel.BROADCASTING);
+        canary = clients.concurrent("disagreeing", TOPIC, MessageSelector.byTag("created"), key -> true);
 
         for (DefaultMQPushConsumer consumer : List.of(
             popping,
@@ -34,7 +37,7 @@ final class Outcomes {
             clients.orderly("orderly", TOPIC, PAID, listener()),
             clients.concurrent("sql", TOPIC, MessageSelector.bySql("region = 'EU'"), listener()),
             clients.concurrent("disagreeing", TOPIC, PAID, key -> true),
-            clients.concurrent("disagreeing", TOPIC, MessageSelector.byTag("created"), key -> true)
+            canary
         )) {
             // The default of 16 retries takes hours.
             consumer.setMaxReconsumeTimes(1);
@@ -61,6 +64,7 @@ final class Outcomes {
         producer.send(timer("timer-pending", 7_200));
         producer.send(delayed("delayed-pending", 18));
         producer.recallMessage(TOPIC, producer.send(timer("timer-recalled", 20)).getRecallHandle());
+        canary.shutdown();
     }
 
     /** Fails once on a flaky message, and on a bad one until the fix. */

@@ -1,25 +1,25 @@
-//! The topics that may need their first queue list now.
+//! Topics that wait for a background task of the master.
 
 use std::collections::BTreeSet;
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-/// How many topics can wait. The operator stores the lists of the others.
-pub const MAX_DUE_LISTS: usize = 16_384;
+/// How many topics can wait.
+pub const MAX_DUE_TOPICS: usize = 16_384;
 
 /// The names of these topics.
 #[derive(Default)]
-pub struct DueLists {
+pub struct DueTopics {
     topics: Mutex<BTreeSet<String>>,
     added: Notify,
 }
 
-impl DueLists {
+impl DueTopics {
     /// Adds a topic, if there is room.
     pub fn add(&self, topic: &str) {
         let mut topics = self.topics.lock();
-        if topics.len() < MAX_DUE_LISTS {
+        if topics.len() < MAX_DUE_TOPICS {
             topics.insert(topic.to_owned());
             self.added.notify_one();
         }
