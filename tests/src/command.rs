@@ -198,16 +198,20 @@ fn with_apparent_memory(bytes: u64) -> Command {
     command
 }
 
-/// Returns `gantry` with libfaketime. The command `faketime` only locates the library: it would run `gantry` as its child, out
-/// of the reach of signals.
-fn with_clock(file: &Path) -> Command {
+/// Returns the path of libfaketime. The command `faketime` only locates it: that would run a program as its child, out of
+/// the reach of signals.
+pub fn faketime_library() -> String {
     // `faketime` fails if /dev/shm has a semaphore with its process id, and every killed user of the library leaves one.
     let mut faketime = with_tmpfs(Path::new("/dev/shm"), 1);
     let output = faketime.args(["faketime", "-m", "-f", "+0", "printenv", "LD_PRELOAD"]).output();
     let output = output.expect("unshare starts");
     assert!(output.status.success(), "faketime, which tests/setup installs, failed: {output:?}");
+    String::from_utf8_lossy(&output.stdout).trim().to_owned()
+}
+
+fn with_clock(file: &Path) -> Command {
     let mut command = Command::new(gantry());
-    command.env("LD_PRELOAD", String::from_utf8_lossy(&output.stdout).trim());
+    command.env("LD_PRELOAD", faketime_library());
     command.env("FAKETIME_TIMESTAMP_FILE", file);
     command.envs([("FAKETIME_NO_CACHE", "1"), ("FAKETIME_DONT_FAKE_MONOTONIC", "1"), ("NO_FAKE_STAT", "1")]);
     command

@@ -2,16 +2,18 @@
 //!
 //! One test has all events. The others have one each, and show whether it fails without the events before it.
 
+mod deploys;
 mod site;
 
 use std::fs;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use testkit::campaign::size;
 use tests::application_ledger::defaults::{INTERVAL, Run};
 use tests::application_ledger::ordered::CLUSTER;
 use tests::application_ledger::workload::local_command;
-use tests::command::isolate_network_and_mounts;
+use tests::command::{faketime_library, isolate_network_and_mounts};
 
 use site::{SEGMENT_MIB, STORE_MIB, Site};
 
@@ -147,14 +149,21 @@ fn full_disk(run: &mut Run<'_, Site>) -> Result<(), String> {
 }
 
 fn run(schedule: impl FnOnce(&mut Run<'_, Site>) -> Result<(), String>) {
+    run_on(Site::start, schedule);
+}
+
+fn run_on(start: fn(&Path) -> Site, schedule: impl FnOnce(&mut Run<'_, Site>) -> Result<(), String>) {
     if !isolate_network_and_mounts() {
         return;
     }
 
     let dir = super::create_dir();
-    let mut site = Site::start(&dir);
+    let mut site = start(&dir);
     let mut command = local_command(&site.cluster.addresses(), INTERVAL, &dir);
     command.envs(site.cluster.application_user().map(|user| ("LEDGER_USER", user)));
+    let administrator = site.cluster.inner_user();
+    command.env("LEDGER_ADMINISTRATOR", format!("{}:{}", administrator.user, administrator.secret.expose()));
+    command.env("LEDGER_FAKETIME", faketime_library());
 
     let mut failures = Run::start(&mut site, command, &dir).execute(schedule);
     failures.extend(site.cluster.unexpected_exits());

@@ -80,6 +80,16 @@ impl<'a, P: Platform> Run<'a, P> {
         event(self).and_then(|()| self.recover()).map_err(|failure| format!("event `{name}`: {failure}"))
     }
 
+    /// Creates a further topic with the defaults.
+    pub fn create_topic(&self, topic: &str) {
+        output(&mut self.platform.gantry(&["topic", "create", topic]));
+    }
+
+    /// Lets the application execute a command of `Main.java`.
+    pub fn command(&mut self, command: &str) {
+        self.workload.execute(command);
+    }
+
     /// Takes two consumer groups offline, and waits until the first broker group has new messages for them.
     pub fn build_backlog(&mut self) -> Result<(), String> {
         OFFLINE_GROUPS.iter().for_each(|group| self.workload.go_offline(group));

@@ -217,7 +217,8 @@ impl Workload {
         }
     }
 
-    fn execute(&mut self, command: &str) -> String {
+    /// Executes a command of `Main.java`, and returns the lines that were recorded meanwhile.
+    pub fn execute(&mut self, command: &str) -> String {
         self.follow();
         self.send(command);
         self.follow()

@@ -41,6 +41,17 @@ pub struct Site {
 impl Site {
     /// Starts the cluster in `dir`. Call it only in a network and mount namespace of the test's own.
     pub fn start(dir: &Path) -> Site {
+        Site::start_with(dir, &manifest(json!({})))
+    }
+
+    /// Like [`Site::start`], for gRPC clients too. It cannot be scaled.
+    pub fn start_with_proxy(dir: &Path) -> Site {
+        let mut manifest: Value = serde_json::from_str(&manifest(json!({}))).unwrap();
+        manifest["spec"]["proxy"] = json!({ "enabled": true });
+        Site::start_with(dir, &manifest.to_string())
+    }
+
+    fn start_with(dir: &Path, manifest: &str) -> Site {
         let data = Disk::create(&dir.join("data.ext4"), &dir.join("data"), DATA_MIB);
         let store = |index| {
             let member = format!("{}-{}", broker_name(index / REPLICAS), index % REPLICAS);
@@ -51,8 +62,7 @@ impl Site {
         let stores = (0..GROUPS * REPLICAS).map(store).collect();
 
         set_clock(dir, 0);
-        let manifest = manifest(json!({}));
-        let cluster = Cluster::with_events(&manifest, dir, Environment::FakeClock(&clock_file(dir)));
+        let cluster = Cluster::with_events(manifest, dir, Environment::FakeClock(&clock_file(dir)));
         Site { cluster, stores, data, dir: dir.to_owned() }
     }
 

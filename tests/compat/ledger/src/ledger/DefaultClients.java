@@ -103,11 +103,11 @@ final class DefaultClients {
     }
 
     private void sendWithKey(Sender.Outgoing message) throws Exception {
-        producer.send(new Message(Topic.ORDERED.title(), message.body()), new SelectMessageQueueByHash(), message.key());
+        producer.send(Deploys.label(new Message(Topic.ORDERED.title(), message.body())), new SelectMessageQueueByHash(), message.key());
     }
 
     private static Message plain(byte[] body) {
-        return new Message(Topic.PLAIN.title(), body);
+        return Deploys.label(new Message(Topic.PLAIN.title(), body));
     }
 
     /** The client compresses a large body, so the padding is random. */

@@ -1,6 +1,5 @@
 package ledger;
 
-import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashSet;
@@ -25,14 +24,20 @@ record GrpcConsumers(Addresses addresses) {
     private static final int BATCH = 32;
 
     static String id(MessageView message) {
-        return StandardCharsets.UTF_8.decode(message.getBody()).toString();
+        byte[] body = new byte[message.getBody().remaining()];
+        message.getBody().get(body);
+        return RemotingConsumers.id(body);
     }
 
     Tasks.Task push(ConsumerGroup group) throws ClientException {
+        return push(group, FilterExpression.SUB_ALL);
+    }
+
+    Tasks.Task push(ConsumerGroup group, FilterExpression filter) throws ClientException {
         PushConsumer consumer = SDK.newPushConsumerBuilder()
             .setClientConfiguration(addresses.grpc())
             .setConsumerGroup(group.name)
-            .setSubscriptionExpressions(Map.of(group.topic.title(), FilterExpression.SUB_ALL))
+            .setSubscriptionExpressions(Map.of(group.topic.title(), filter))
             .setMessageListener(message -> group.process(id(message), ConsumerGroup.NO_PLACE) ? ConsumeResult.SUCCESS : ConsumeResult.FAILURE)
             .build();
         return consumer::close;

@@ -23,6 +23,8 @@ import java.util.Map;
  * suspend, resume               stops or continues the pulls of the load's consumer, which stays connected
  * large BROKER                  makes the default clients send 1 MiB to a broker group
  * anonymous BROKER              makes them try to send, and to pull from a broker group, without credentials
+ * start-instance NAME narrow|wide CLOCK_OFFSET_S, stop-instance NAME, refunds on|off, share-producer-group,
+ * update-topic CLUSTER TOPIC READ_QUEUES WRITE_QUEUES         are for the {@link Deploys}, beside the default clients
  * event TEXT, note TEXT         are copied to the record, as is acks sync|async
  * stop                          stops the producers, and starts all consumers that are offline
  * audit                         lists the dead letters
@@ -32,12 +34,14 @@ public final class Main {
     private static final int QUEUES = 4;
     /** Ordered messages of one key come in bursts, so that they are in flight together. */
     private static final int BURST = 3;
+    private static final long PAYMENT_INTERVAL_MS = 200;
 
     private final Addresses addresses;
     private final Map<String, ConsumerGroup> groups = new LinkedHashMap<>();
     private final List<Sender> senders = new ArrayList<>();
     private LoadClients load;
     private DefaultClients defaults;
+    private Deploys deploys;
 
     private Main(Addresses addresses) {
         this.addresses = addresses;
@@ -187,11 +191,28 @@ public final class Main {
             case "resume" -> load.consumer.resume();
             case "large" -> defaults.sendLarge(words[1]);
             case "anonymous" -> defaults.tryWithoutCredentials(words[1]);
+            case "start-instance" -> deploys().start(words[1], words[2], Integer.parseInt(words[3]));
+            case "stop-instance" -> deploys().stop(words[1]);
+            case "refunds" -> Deploys.sendRefunds(words[1].equals("on"));
+            case "update-topic" -> deploys().updateTopic(words[1], words[2], words[3], words[4]);
+            case "share-producer-group" -> {
+                Sender payments = deploys().shareProducerGroup();
+                senders.add(payments);
+                payments.start(PAYMENT_INTERVAL_MS, 1);
+            }
             case "event", "note", "acks" -> Journal.write(line);
             case "stop" -> stop();
             case "audit" -> audit();
             default -> throw new IllegalArgumentException("unknown command: " + line);
         }
+    }
+
+    /** Its consumer groups enter the record when it is created. */
+    private Deploys deploys() {
+        if (deploys == null) {
+            deploys = new Deploys(addresses);
+        }
+        return deploys;
     }
 
     /** The default clients have no administrator and fail no message, so a dead letter of theirs counts as undelivered. */

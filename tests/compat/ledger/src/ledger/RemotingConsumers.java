@@ -3,6 +3,7 @@ package ledger;
 import java.nio.charset.StandardCharsets;
 import org.apache.rocketmq.client.consumer.DefaultLitePullConsumer;
 import org.apache.rocketmq.client.consumer.DefaultMQPushConsumer;
+import org.apache.rocketmq.client.consumer.MessageSelector;
 import org.apache.rocketmq.client.consumer.listener.ConsumeConcurrentlyStatus;
 import org.apache.rocketmq.client.consumer.listener.ConsumeOrderlyStatus;
 import org.apache.rocketmq.client.consumer.listener.MessageListenerConcurrently;
@@ -14,9 +15,14 @@ import org.apache.rocketmq.common.message.MessageQueue;
 
 /** The consumers of the remoting client. By default, a listener gets one message per call. */
 record RemotingConsumers(Addresses addresses) {
-    /** A space and any padding may follow the ID in the body. */
+    private static final MessageSelector EVERYTHING = MessageSelector.byTag("*");
+
     static String id(Message message) {
-        byte[] body = message.getBody();
+        return id(message.getBody());
+    }
+
+    /** A space and any padding may follow the ID in the body. */
+    static String id(byte[] body) {
         int length = 0;
         while (length < body.length && body[length] != ' ') {
             length++;
@@ -25,7 +31,12 @@ record RemotingConsumers(Addresses addresses) {
     }
 
     Tasks.Task push(ConsumerGroup group) throws MQClientException {
+        return push(group, EVERYTHING);
+    }
+
+    Tasks.Task push(ConsumerGroup group, MessageSelector filter) throws MQClientException {
         DefaultMQPushConsumer consumer = concurrent(group);
+        consumer.subscribe(group.topic.title(), filter);
         consumer.start();
         return consumer::shutdown;
     }
@@ -41,7 +52,12 @@ record RemotingConsumers(Addresses addresses) {
     }
 
     Tasks.Task orderly(ConsumerGroup group) throws MQClientException {
+        return orderly(group, EVERYTHING);
+    }
+
+    Tasks.Task orderly(ConsumerGroup group, MessageSelector filter) throws MQClientException {
         DefaultMQPushConsumer consumer = pushConsumer(group);
+        consumer.subscribe(group.topic.title(), filter);
         consumer.registerMessageListener((MessageListenerOrderly) (messages, context) ->
             process(group, messages.get(0), context.getMessageQueue())
                 ? ConsumeOrderlyStatus.SUCCESS

@@ -25,18 +25,12 @@ final class RemotingProducers {
 
     static List<Sender> create(Addresses addresses) throws MQClientException {
         DefaultMQProducer producer = start("ledger", addresses);
-
-        TransactionMQProducer transactional = new TransactionMQProducer("ledger-transactions", Login.APPLICATION.remoting());
-        transactional.setNamesrvAddr(addresses.remoting());
-        transactional.setTransactionListener(new Listener());
-        transactional.start();
-
         return List.of(
             sync("sync", producer),
             async("async", producer),
             ordered("ordered", Topic.ORDERED, producer),
             Sender.sync("delayed", Sender.Kind.PLAIN, message -> sendDelayed(producer, message)),
-            Sender.sync("transactional", Sender.Kind.TRANSACTION, message -> sendInTransaction(transactional, message)));
+            transactions("transactional", "ledger-transactions", addresses));
     }
 
     static DefaultMQProducer start(String group, Addresses addresses) throws MQClientException {
@@ -103,9 +97,22 @@ final class RemotingProducers {
         requireOk(producer.send(delayed));
     }
 
+    static TransactionMQProducer transactional(String group, Addresses addresses, TransactionListener listener) throws MQClientException {
+        TransactionMQProducer producer = new TransactionMQProducer(group, Login.APPLICATION.remoting());
+        producer.setNamesrvAddr(addresses.remoting());
+        producer.setTransactionListener(listener);
+        producer.start();
+        return producer;
+    }
+
+    static Sender transactions(String name, String group, Addresses addresses) throws MQClientException {
+        TransactionMQProducer producer = transactional(group, addresses, new Listener());
+        return Sender.sync(name, Sender.Kind.TRANSACTION, message -> sendInTransaction(producer, message));
+    }
+
     private static void sendInTransaction(TransactionMQProducer producer, Sender.Outgoing message) throws Exception {
         try {
-            requireOk(producer.sendMessageInTransaction(plain(message), message));
+            requireOk(producer.sendMessageInTransaction(Deploys.label(plain(message)), message));
         } finally {
             Transactions.abandon(message.id());
         }
