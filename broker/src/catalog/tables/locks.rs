@@ -169,6 +169,10 @@ impl QueueLocks {
 mod tests {
     use super::*;
 
+    fn queue() -> impl Iterator<Item = MessageQueue> {
+        std::iter::once(MessageQueue { broker_name: "b".into(), queue_id: 0, topic: "T".into() })
+    }
+
     fn lock(
         locks: &QueueLocks,
         group: &str,
@@ -181,9 +185,9 @@ mod tests {
 
     #[test]
     fn a_replica_follows_a_lock_that_the_master_has_moved_early() {
-        let queue =
-            || std::iter::once(MessageQueue { topic: "T".into(), broker_name: "b".into(), queue_id: 0 });
-        let (locks, start) = (QueueLocks::default(), Instant::now());
+        let locks = QueueLocks::default();
+        let start = Instant::now();
+
         locks.assign("G", "killed", queue(), start);
         locks.assign("G", "next", queue(), start + DEPARTED_EXPIRY);
         assert_eq!(lock(&locks, "G", "third", queue(), start + EXPIRY + Duration::from_secs(1)), []);
@@ -192,8 +196,6 @@ mod tests {
     #[test]
     fn lock_is_exclusive_until_released_or_expired() {
         let locks = QueueLocks::default();
-        let queue =
-            || std::iter::once(MessageQueue { broker_name: "b".into(), queue_id: 0, topic: "T".into() });
         let start = Instant::now();
         assert_eq!(lock(&locks, "G", "a", queue(), start).len(), 1);
         assert_eq!(lock(&locks, "G", "b", queue(), start).len(), 0);
