@@ -69,6 +69,7 @@ pub async fn follow(
 
     if may_serve {
         health.set_not_ready("starting");
+        standby::end(&**context);
         // Both have positions of the log as it was before.
         context.metadata.begin_generation(&context.store);
         context.role.master().reset();

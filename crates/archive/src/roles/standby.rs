@@ -31,13 +31,18 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 /// Intervals between two listings of the archive's broker groups.
 const GROUPS_INTERVALS: u32 = 60;
 
-/// Follows the archive until the broker may serve. Calls `on_step` whenever the status may have changed.
+/// Follows the archive until the broker may serve. Calls `on_step` whenever the status may have changed. The status is that
+/// of a follower until [`end`].
 pub async fn run(host: &impl Host, on_step: impl Fn() + Send) {
     tokio::select! {
         biased;
         never = demotion::keep_announcing(host) => match never {},
         () = Standby::new(host).run(on_step) => {}
     }
+}
+
+/// Makes the broker report that it is a primary. Call it after [`run`], when the broker no longer rejects connections.
+pub fn end(host: &impl Host) {
     *host.activity() = Activity::default();
 }
 

@@ -28,6 +28,7 @@ pub async fn start(broker: Handle) {
             }
         };
         standby::run(&broker, note).await;
+        standby::end(&broker);
     }
 
     let mut world = broker.world();

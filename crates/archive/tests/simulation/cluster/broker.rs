@@ -111,6 +111,7 @@ impl Broker {
         let task = tokio::spawn(async move {
             if start::must_follow(&process).await {
                 standby::run(&process, || ()).await;
+                standby::end(&process);
             }
             process.broker.lock().is_serving = true;
             master::run(&process, &process).await;
