@@ -328,7 +328,7 @@ async fn transaction_of_a_deleted_topic_is_neither_checked_nor_kept() {
         f.recreate_bills();
         let broker = &f.server.broker;
         let context = broker.transaction_context.clone();
-        let mut round = Round::begin(&context, now_ms() + age_ms, 0);
+        let mut round = Round::begin(&context, now_ms() + age_ms);
         round.send_batch(&context);
         round.end(&context);
         assert_eq!((broker.transactions.open(), broker.store.queues_of(CHECK_MAX_TIME_TOPIC).len()), (0, 0));

@@ -401,6 +401,33 @@ async fn another_application_cannot_roll_back_the_transaction_of_a_sender_that_h
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_rollback_counts_only_from_a_connection_that_has_sent_to_the_topic() {
+    let dir = tempfile::tempdir().unwrap();
+    let broker =
+        Running::start(dir.path(), &[("transactionTimeOut", "1"), ("transactionCheckInterval", "200")]).await;
+    let of_process =
+        "TRAN_MSG\u{1}true\u{2}PGROUP\u{1}P\u{2}UNIQ_KEY\u{1}0A000001000718B4AAC20000000A0001\u{2}";
+    half_offsets(&broker.connect().await.put("pay", "paid", of_process).await);
+
+    // A producer elsewhere, and then one in the sender's process.
+    let mut idle = broker.connect().await;
+    for client in ["10.0.0.2@8#1", "10.0.0.1@7#2"] {
+        let heartbeat = format!(r#"{{"clientID":"{client}","producerDataSet":[{{"groupName":"P"}}]}}"#);
+        idle = broker.connect().await;
+        idle.call(RequestCode::HEART_BEAT, &[], heartbeat.as_bytes()).await;
+
+        let rejected = answer_check(&mut idle, "12").await;
+        assert!(rejected.remark.contains("has sent no transaction"), "{client}: {rejected:?}");
+    }
+
+    half_offsets(
+        &idle.put("pay", "next", &format!("{HALF}CHECK_IMMUNITY_TIME_IN_SECONDS\u{1}600\u{2}")).await,
+    );
+    let counts = async { while answer_check(&mut idle, "12").await.code != ResponseCode::SUCCESS {} };
+    with_deadline("the rollback counts", counts).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_first_producer_at_a_new_master_cannot_roll_back_the_transactions_of_others() {
     let dir = tempfile::tempdir().unwrap();
     let settings = [("transactionTimeOut", "1"), ("transactionCheckInterval", "600000")];

@@ -61,7 +61,6 @@ async fn check(context: &TransactionContext, peers: &Peers, generation: RoleGene
     }
 
     let interval = context.config.transactions.check_interval;
-    let mut turn = 0;
     let mut is_failing = false;
     let mut is_copying_failing = false;
     let mut was_waiting = false;
@@ -92,7 +91,7 @@ async fn check(context: &TransactionContext, peers: &Peers, generation: RoleGene
         }
         is_copying_failing = copied.is_err();
 
-        let mut round = blocking(|| Round::begin(context, now_ms(), turn));
+        let mut round = blocking(|| Round::begin(context, now_ms()));
         let halves = round.halves();
         if !halves.is_empty() {
             let unreachable = superseded::end_resolved_elsewhere(context, peers, &halves).await.err();
@@ -111,7 +110,6 @@ async fn check(context: &TransactionContext, peers: &Peers, generation: RoleGene
         while blocking(|| round.send_batch(context)) {
             sleep(BATCH_INTERVAL).await;
         }
-        turn = round.turn;
         blocking(|| round.end(context));
     }
 }
@@ -140,13 +138,11 @@ pub struct Round {
     missed: HashSet<Arc<str>>,
     /// Consecutive batches in which no check could be sent.
     stalled_batches: usize,
-    /// Counts checks, for round-robin over the producers of a group.
-    turn: usize,
 }
 
 impl Round {
-    /// Plans a round. `turn` is the number of checks sent in earlier rounds.
-    pub fn begin(context: &TransactionContext, now_ms: i64, turn: usize) -> Round {
+    /// Plans a round.
+    pub fn begin(context: &TransactionContext, now_ms: i64) -> Round {
         let schedule = schedule(context);
         let is_connected = |group: &str| context.clients.has_producers(group);
 
@@ -165,7 +161,6 @@ impl Round {
             reached: HashSet::new(),
             missed: HashSet::new(),
             stalled_batches: 0,
-            turn,
         };
         superseded::end_resolved_here(context, &round.halves());
         round
@@ -193,14 +188,13 @@ impl Round {
             // It may have been resolved in the meantime.
             let Some(group) = context.transactions.group_of(physical) else { continue };
             let known = skipped.get(&group).copied();
-            let Some(outcome) = known.or_else(|| send_check(context, physical, self.turn, sent_ms)) else {
+            let Some(outcome) = known.or_else(|| send_check(context, physical, sent_ms)) else {
                 continue;
             };
 
             match outcome {
                 SendOutcome::Sent(_) => {
                     sent += 1;
-                    self.turn = self.turn.wrapping_add(1);
                     self.reached.insert(group);
                     continue;
                 }
@@ -244,7 +238,6 @@ impl Round {
 pub(super) fn send_check(
     context: &TransactionContext,
     physical: u64,
-    turn: usize,
     now_ms: i64,
 ) -> Option<SendOutcome<Relation>> {
     let bytes = context.store.read_record(physical).ok()?;
@@ -284,6 +277,9 @@ pub(super) fn send_check(
 
     let head = CommandHead::request(Serialization::Json, RequestCode::CHECK_TRANSACTION_STATE.0, 0).oneway();
     let encode = |out: &mut Vec<u8>| frame::encode(out, &head, &request, &half);
+
+    // Equal producers take turns, both from one half message to the next and in the checks of each.
+    let turn = (record.queue_offset as usize).wrapping_add(checks.count);
 
     // Under the lock, because the response may arrive at once.
     context.transactions.with_loaded(|open| {
@@ -345,7 +341,7 @@ mod tests {
     fn run_round(broker: &Broker, round: i64, mut read: impl FnMut()) {
         broker.transactions.poll(broker, now_ms()).unwrap().unwrap();
         let context = &broker.transaction_context;
-        let mut round = Round::begin(context, now_ms() + 60_000 * (1 + round), 0);
+        let mut round = Round::begin(context, now_ms() + 60_000 * (1 + round));
         while round.send_batch(context) {
             read();
         }

@@ -34,7 +34,7 @@ pub fn resume(
         return Err(not_open(physical));
     }
 
-    checks::send_check(context, physical, 0, now_ms());
+    checks::send_check(context, physical, now_ms());
     Ok(ack_condition)
 }
 

@@ -18,26 +18,26 @@ const MAX_SENT_TOPICS: usize = 65_536;
 pub enum Relation {
     /// It has sent the message, and knows best whether the local transaction is still running.
     Sender,
-    /// It seems to run in the sender's process, but has sent no transaction here.
-    SameProcess,
     /// It has sent transactions to a topic that the sender uses too.
     SameApplication,
+    /// It seems to run in the sender's process, but has sent no transaction here.
+    SameProcess,
     /// It has sent no transaction here, like a producer that has just restarted.
     Unknown,
-    /// It has sent transactions only to other topics. Its rollback does not count.
+    /// It has sent transactions only to other topics.
     OtherApplication,
 }
 
 impl Relation {
-    /// Returns why a rollback in response to a check does not count, if it does not. Until `have_all_connected`, the
-    /// sender may be on its way to a new master.
-    pub fn doubt(self, have_all_connected: bool) -> Option<&'static str> {
+    /// Returns why a rollback in response to a check does not count, if it does not. A producer that has sent nothing may
+    /// belong to another application, even in the sender's process.
+    pub fn doubt(self) -> Option<&'static str> {
         match self {
-            Relation::OtherApplication => Some("has sent transactions only to other topics"),
-            Relation::SameProcess | Relation::Unknown if !have_all_connected => {
-                Some("has sent no transaction to this new master, and another check follows")
+            Relation::Sender | Relation::SameApplication => None,
+            Relation::SameProcess | Relation::Unknown => {
+                Some("has sent no transaction on this connection yet, and another check follows")
             }
-            _ => None,
+            Relation::OtherApplication => Some("has sent transactions only to other topics"),
         }
     }
 }

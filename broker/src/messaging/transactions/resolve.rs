@@ -20,6 +20,7 @@ use super::copies::Identity;
 use super::half;
 use super::open::{Checks, Half, Open, Schedule};
 use super::origin::{self, Origin};
+use super::recipient::Relation;
 use crate::base::budget;
 use crate::base::clock::{has_jumped, now_ms};
 use crate::base::error::ResponseError;
@@ -93,9 +94,6 @@ pub struct Transactions {
 /// The open transactions of one role generation.
 struct Halves {
     generation: RoleGeneration,
-    began: Instant,
-    /// The end of the log at that time.
-    inherited_end: u64,
     open: Open,
     /// Queue offset of the first half message not read yet.
     next: u64,
@@ -170,14 +168,6 @@ impl Transactions {
         }
     }
 
-    /// Returns whether the producers of a half message have had time to reach this master. By default, they send a
-    /// heartbeat once per check interval.
-    fn have_all_connected(&self, catalog: &Catalog, physical: u64) -> bool {
-        let reconnect_time = 2 * catalog.config.transactions.check_interval;
-        let halves = self.halves.lock();
-        halves.as_ref().is_some_and(|it| physical >= it.inherited_end || it.began.elapsed() >= reconnect_time)
-    }
-
     /// Applies a producer's commit or rollback. A duplicate changes nothing.
     pub fn end(
         &self,
@@ -202,7 +192,7 @@ impl Transactions {
         let (physical, checks) = self.with_open(catalog, found)??;
         let recipient = checks.and_then(|checks| checks.recipient).filter(|_| r.from_check);
         if resolution == Resolution::RollBack
-            && let Some(doubt) = recipient.and_then(|it| it.doubt(self.have_all_connected(catalog, physical)))
+            && let Some(doubt) = recipient.and_then(Relation::doubt)
         {
             return Err(ResponseError::failed(format!(
                 "the rollback does not count, because this producer {doubt}; if applications share the producer \
@@ -484,8 +474,6 @@ impl Halves {
         let checkpointed = checkpoint::last::<TransactionProgress>(store)?.unwrap_or_default();
         let mut halves = Halves {
             generation,
-            began: Instant::now(),
-            inherited_end: store.written(),
             open: Open::with_rounds(&checkpointed.progress.rounds),
             next: store
                 .queue(HALF_TOPIC, 0)

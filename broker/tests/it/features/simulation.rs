@@ -75,7 +75,6 @@ pub struct Simulation {
     handles: Vec<(u64, &'static str, String)>,
     /// Minimum log end of a promoted slave. A slave without the deliveries and copies would have retained their sources.
     min_log_end: u64,
-    turn: usize,
     checker: Checker,
     /// Placeholder while the broker is being replaced.
     placeholder: Arc<Broker>,
@@ -108,7 +107,6 @@ impl Simulation {
             counted: BTreeMap::new(),
             handles: Vec::new(),
             min_log_end: 0,
-            turn: 0,
             checker: Checker { delays: DELAYS.to_vec(), checks: CHECKS, ..Checker::default() },
             placeholder: member::open(nowhere.path(), Arc::new(spare)),
             _placeholder_dir: nowhere,
@@ -313,7 +311,7 @@ impl Simulation {
         if !self.is_checking {
             return self.log_step("transactions wait for the disk");
         }
-        let mut round = Round::begin(&self.broker.transaction_context, self.now, self.turn);
+        let mut round = Round::begin(&self.broker.transaction_context, self.now);
         while round.send_batch(&self.broker.transaction_context) {}
         let mut checked = Vec::new();
         for (group, producer) in self.producers.iter_mut().enumerate() {
@@ -325,7 +323,6 @@ impl Simulation {
                 physical: field(&check, "commitLogOffset"),
             }));
         }
-        self.turn += checked.len();
         checked.iter().for_each(|half| {
             _ = self.checker.check_counts.entry(half.id).and_modify(|n| *n += 1).or_insert(1)
         });
