@@ -135,7 +135,8 @@ pub(crate) async fn sync_damaged(
 
 /// Discards the messages of the topics that a Gantry master has deleted.
 pub(crate) fn drop_deleted(catalog: &Catalog, dropped: &BTreeMap<String, u64>) -> io::Result<()> {
-    dropped.iter().try_for_each(|(topic, end)| replay::drop_messages(catalog, topic, *end))
+    dropped.iter().try_for_each(|(topic, end)| replay::drop_messages(catalog, topic, *end))?;
+    catalog.store.add_old_deletions(dropped)
 }
 
 /// Syncs the topic table. `dropped` lists the deletions that a Gantry master reports; a Java master reports none.

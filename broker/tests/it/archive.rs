@@ -388,7 +388,7 @@ async fn a_copy_has_the_messages_that_the_master_served_only_from_packs() {
     site.set(&new, &format!("archiveDisplace={claim}")).await;
     let mut wire = primary(&new).await;
     assert_eq!(new.status().await.log_begin, Some(2 << 20));
-    // This makes the store forget the first deletion.
+    // The first deletion precedes the log, and must outlast a later one.
     wire.call(RequestCode::DELETE_TOPIC_IN_BROKER, &[("topic", "Filler")], b"").await;
     send(&mut wire, &["c"]).await;
     new.stop().await;

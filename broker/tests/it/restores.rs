@@ -73,6 +73,8 @@ impl Fixture {
         let config = config(&self.dir.path().join("store"), &[SEGMENT, MESSAGE]);
         let store = Store::open(config.store(), Arc::new(RealDisk)).unwrap();
         store.remove_expired(broker::base::clock::now_ms() + 100 * 3_600_000);
+        // A deletion prunes those before the log's start.
+        store.delete_topic("Other").unwrap();
         store.close();
         drop(store);
 

@@ -67,6 +67,14 @@ impl Store {
         Ok(true)
     }
 
+    /// Records those of the master's deletions that precede the log. They hide no record here, but may hide archived ones.
+    /// Durable on return.
+    pub fn add_old_deletions(&self, deletions: &BTreeMap<String, u64>) -> io::Result<()> {
+        let _guard = self.maintenance.lock();
+        let _tail = self.tail.lock();
+        self.dropped.add_old(&*self.disk, deletions, self.begin())
+    }
+
     /// Lowers deletion offsets that lie past the log's end to that end, as a restart would. They then do not cover
     /// records that a slave appends after its promotion. Durable on return.
     pub fn clamp_deletions(&self) -> io::Result<()> {

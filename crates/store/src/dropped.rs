@@ -12,6 +12,10 @@ use parking_lot::RwLock;
 use crate::disk::{Disk, mirror};
 use crate::meta_file;
 
+/// Maximum number of deletions before the log's start. The archive may have older messages of these topics, and no record
+/// of the deletion if that falls into a gap.
+const MAX_OLD_DELETIONS: usize = 4096;
+
 pub(crate) struct DeletedTopics {
     path: PathBuf,
     topics: RwLock<BTreeMap<String, u64>>,
@@ -49,14 +53,32 @@ impl DeletedTopics {
         self.topics.read().clone()
     }
 
-    /// Records that a topic was deleted at `end`, and prunes deletions before `log_begin`. Durable once the directory
-    /// is synced.
+    /// Records that a topic was deleted at `end`. Durable once the directory is synced.
     pub fn drop_topic(&self, disk: &dyn Disk, topic: &str, end: u64, log_begin: u64) -> io::Result<()> {
         let mut next = self.topics.read().clone();
-        // Retain a deletion at exactly `log_begin`: the topic is still in the newest index file of a removed segment.
-        next.retain(|_, end| *end >= log_begin);
         next.insert(topic.to_owned(), end);
+        prune(&mut next, log_begin);
         self.put(disk, next)
+    }
+
+    /// Copies those of another replica's deletions that precede `log_begin`. Durable on return.
+    pub fn add_old(
+        &self,
+        disk: &dyn Disk,
+        replica_deletions: &BTreeMap<String, u64>,
+        log_begin: u64,
+    ) -> io::Result<()> {
+        let mut next = self.all();
+        for (topic, end) in replica_deletions.iter().filter(|(_, end)| **end < log_begin) {
+            next.entry(topic.clone()).and_modify(|known| *known = (*known).max(*end)).or_insert(*end);
+        }
+        prune(&mut next, log_begin);
+        if next == *self.topics.read() {
+            return Ok(());
+        }
+
+        self.put(disk, next)?;
+        self.sync(disk)
     }
 
     /// Copies another replica's deletions within `range`, a part of the log that is being prepended. Durable on return.
@@ -119,5 +141,30 @@ impl DeletedTopics {
         mirror::write(disk, &self.path, serde_json::to_string(&next)?.as_bytes())?;
         *self.topics.write() = next;
         Ok(())
+    }
+}
+
+/// Keeps the newest [`MAX_OLD_DELETIONS`] of the deletions before `log_begin`. One at exactly that offset is not among them:
+/// its topic is still in the newest index file of a removed segment.
+fn prune(deletions: &mut BTreeMap<String, u64>, log_begin: u64) {
+    let mut old = Vec::from_iter(deletions.values().copied().filter(|end| *end < log_begin));
+    old.sort_unstable();
+
+    if let Some(newest_pruned) = old.iter().rev().nth(MAX_OLD_DELETIONS) {
+        deletions.retain(|_, end| *end > *newest_pruned);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_oldest_deletions_before_the_log_are_pruned() {
+        let mut deletions = BTreeMap::from_iter((0..10_000).map(|end| (end.to_string(), end)));
+
+        prune(&mut deletions, 5_000);
+        assert_eq!(deletions.values().min(), Some(&(5_000 - MAX_OLD_DELETIONS as u64)));
+        assert_eq!(deletions.len(), 5_000 + MAX_OLD_DELETIONS);
     }
 }

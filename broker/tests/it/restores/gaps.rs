@@ -10,7 +10,8 @@ enum InGap {
     Idle,
     /// It gets the messages [`LATER`].
     Written,
-    CreatedAgainAndWritten,
+    /// It is created again, and gets this many messages before those.
+    CreatedAgain(usize),
 }
 
 #[derive(PartialEq)]
@@ -34,9 +35,10 @@ async fn restored_after_gap(packing: Packing, in_gap: InGap) -> Vec<usize> {
 
     fixture.broker = Running::start(&fixture.dir.path().join("store"), &[SEGMENT, MESSAGE]).await;
     fixture.wire = fixture.broker.connect().await;
-    if in_gap == InGap::CreatedAgainAndWritten {
+    if let InGap::CreatedAgain(count) = in_gap {
         fixture.delete().await;
         fixture.wire.create_topic("T", "2", "6").await;
+        fixture.send(2000..2000 + count).await;
     }
 
     let written_ms = broker::base::clock::now_ms();
@@ -88,8 +90,11 @@ async fn a_restored_topic_has_its_messages_from_before_a_gap() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_restored_topic_lacks_the_messages_of_one_that_was_deleted_in_a_gap() {
-    let restored = restored_after_gap(Packing::Works, InGap::CreatedAgainAndWritten).await;
-    assert_eq!(restored, Vec::from_iter(restored[0].max(LATER.start)..LATER.end));
+    // With 100 more, its offsets have passed those of the deleted topic.
+    for count in [0, 100] {
+        let restored = restored_after_gap(Packing::Works, InGap::CreatedAgain(count)).await;
+        assert_eq!(restored, Vec::from_iter(restored[0].max(LATER.start)..LATER.end));
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -169,7 +169,7 @@ async fn before_deletion(source: &Source<'_>) -> Result<Past, Failure> {
     } else {
         last_deletion_on_removed(source).await?
     };
-    // The store forgets a deletion with its segment.
+    // The store keeps a limited number of deletions that precede its log.
     for snapshot in state.timeline.snapshots.iter().rev() {
         if deleted_at.is_some() {
             break;
