@@ -1754,7 +1754,7 @@ spec:
                     pattern: ^([0-9]+(ms|s|m|h|d))+$
                     type: string
                   maxLag:
-                    description: "Masters reject messages while the archive is further behind than this, a duration from three times `interval` to `24h`. Default: no limit. Live."
+                    description: "Masters reject messages while the archive is further behind than this, a duration from three times `interval` to `24h`, or `0s` for no limit. Default: with `site`, `1m`, or three times `interval` if that is longer; otherwise, and in a cluster of 0.3, no limit. Live."
                     maxLength: 32
                     pattern: ^([0-9]+(ms|s|m|h|d))+$
                     type: string
@@ -1810,8 +1810,8 @@ spec:
                     self.interval.contains('d') || (duration(self.interval) >= duration('1s') &&
                     duration(self.interval) <= duration('5m'))
                 - fieldPath: .maxLag
-                  message: must be at least three times interval; remove it for no limit
-                  rule: "!has(self.maxLag) || self.maxLag.contains('d') || self.interval.contains('d') || duration(self.maxLag) >= duration(self.interval) + duration(self.interval) + duration(self.interval)"
+                  message: must be at least three times interval, or 0s for no limit
+                  rule: "!has(self.maxLag) || self.maxLag.contains('d') || self.interval.contains('d') || duration(self.maxLag) == duration('0s') || duration(self.maxLag) >= duration(self.interval) + duration(self.interval) + duration(self.interval)"
                 - fieldPath: .primary
                   message: "site and primary must be set together: site names this site, and primary the one that accepts messages"
                   rule: has(self.site) == has(self.primary)
@@ -6059,8 +6059,8 @@ spec:
                     self.interval.contains('d') || (duration(self.interval) >= duration('1s') &&
                     duration(self.interval) <= duration('5m'))
                 - fieldPath: .maxLag
-                  message: must be at least three times interval; remove it for no limit
-                  rule: "!has(self.maxLag) || self.maxLag.contains('d') || self.interval.contains('d') || duration(self.maxLag) >= duration(self.interval) + duration(self.interval) + duration(self.interval)"
+                  message: must be at least three times interval, or 0s for no limit
+                  rule: "!has(self.maxLag) || self.maxLag.contains('d') || self.interval.contains('d') || duration(self.maxLag) == duration('0s') || duration(self.maxLag) >= duration(self.interval) + duration(self.interval) + duration(self.interval)"
                 - fieldPath: .primary
                   message: "site and primary must be set together: site names this site, and primary the one that accepts messages"
                   rule: has(self.site) == has(self.primary)

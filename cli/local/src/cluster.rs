@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use daemon::tasks;
-use manifest::cluster::status::{ArchiveGroupStatus, ArchiveRole, ClusterStatus};
+use manifest::cluster::status::{ArchiveGroupStatus, ArchiveRole, ClusterStatus, GroupState};
 use manifest::documents::Documents;
 use manifest::versions::{CURRENT, is_later};
 use manifest::{Bundle, Role, Validated};
@@ -60,6 +60,8 @@ pub struct Cluster {
     has_gateway: bool,
     /// Whether its brokers start with fixed masters, and then restart in mode `Controller`.
     starts_migration: bool,
+    /// Whether the manifest names an archive to copy. Its broker groups open only when all are restored.
+    is_copy: bool,
 }
 
 /// Commands for the task that owns the [`Runner`].
@@ -103,6 +105,7 @@ impl Cluster {
         let documents_task = tokio::spawn(tasks::until("documents", stopped(), apply_documents));
         let reconcile = reconcile_loop(runner, commands_rx, calls_rx, declared, publish);
         let reconcile_task = tokio::spawn(tasks::until("reconcile", stopped(), reconcile));
+        let spec = &manifest.cluster().spec;
         Ok(Cluster {
             states,
             addresses,
@@ -115,8 +118,9 @@ impl Cluster {
             reconcile_task,
             documents_task,
             applied,
-            has_gateway: manifest.cluster().spec.gateway.enabled && !manifest.cluster().spec.stopped,
+            has_gateway: spec.gateway.enabled && !spec.stopped,
             starts_migration,
+            is_copy: spec.restore.as_ref().is_some_and(|restore| restore.from.is_some()) && !spec.stopped,
         })
     }
 
@@ -128,11 +132,18 @@ impl Cluster {
     pub async fn ready(&self) -> Result<(), MemberFailed> {
         let ready = async {
             self.states.all_ready(None).await;
-            if self.starts_migration && timeout(MIGRATION_TIMEOUT, self.in_sync()).await.is_err() {
+            if self.starts_migration
+                && timeout(MIGRATION_TIMEOUT, self.until(ClusterStatus::is_in_sync)).await.is_err()
+            {
                 (self.listener)(Event::Note("the change to mode Controller is not finished yet".to_owned()));
             }
             if timeout(ARCHIVE_TIMEOUT, self.archive_role()).await == Ok(ArchiveRole::Standby) {
                 return;
+            }
+            if self.is_copy && timeout(ARCHIVE_TIMEOUT, self.until(are_all_writable)).await.is_err() {
+                (self.listener)(Event::Note(
+                    "some broker groups of the copy accept no messages yet".to_owned(),
+                ));
             }
             if self.has_gateway && timeout(GATEWAY_TIMEOUT, self.gateways_ready()).await.is_err() {
                 (self.listener)(Event::Note("the gateway is not ready yet".to_owned()));
@@ -149,14 +160,14 @@ impl Cluster {
         }
     }
 
-    /// Waits until the cluster matches its manifest. Returns `None` if it has stopped.
-    async fn in_sync(&self) -> Option<()> {
+    /// Waits until the status meets a condition. Returns `None` if the cluster has stopped.
+    async fn until(&self, condition: fn(&ClusterStatus) -> bool) -> Option<()> {
         loop {
             let (reply, cluster) = oneshot::channel();
             self.calls.send(ControlRequest::Query { change: None, reply }).await.ok()?;
             let status = ClusterStatus::deserialize(&cluster.await.ok()?["status"]).ok()?;
 
-            if status.is_in_sync() {
+            if condition(&status) {
                 return Some(());
             }
             sleep(MIN_RECONCILE_INTERVAL).await;
@@ -346,4 +357,9 @@ async fn reconcile_loop(
         };
     }
     runner.stop().await;
+}
+
+fn are_all_writable(status: &ClusterStatus) -> bool {
+    let active = status.brokers.group_statuses.iter().filter(|group| group.state == GroupState::Active);
+    usize::try_from(status.brokers.writable_groups) == Ok(active.count())
 }

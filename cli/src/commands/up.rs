@@ -122,9 +122,8 @@ fn read_manifest(which: &str, text: &str) -> anyhow::Result<Bundle> {
 fn weaker_values(manifest: &Validated) -> Vec<String> {
     // Its listeners are not the ones of the file.
     let Ok(local) = manifest.outside_kubernetes() else { return Vec::new() };
-    let spec = &local.cluster().spec;
 
-    let found = [weaknesses::of_durability(spec), weaknesses::of_security(&local)];
+    let found = [weaknesses::of_durability(&local), weaknesses::of_security(&local)];
     found.iter().filter_map(|found| weaknesses::sentence(found)).collect()
 }
 

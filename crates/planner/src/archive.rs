@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use manifest::cluster::status::GroupState;
 use manifest::cluster::{Archive, ClusterSpec, Location};
 use serde_json::{Value, json};
 
@@ -80,7 +81,7 @@ pub(crate) fn settings(desired: &Desired, topology: &Topology, group: u32, ordin
     {
         settings.extend(location);
         put(&mut settings, "archiveOwner", &record.owner);
-        settings.extend(policy(archive));
+        settings.extend(policy(archive, &desired.effective.version));
         for (annotation, key) in CLAIM_ANNOTATIONS {
             let claim =
                 entries(desired, annotation).filter_map(parse_claim).find(|(index, _)| *index == group);
@@ -115,7 +116,8 @@ fn roster(desired: &Desired, topology: &Topology, group: u32) -> Settings {
 
     let entries = running_groups(records).map(|index| {
         let is_hidden = topology.groups.get(&index).is_some_and(|group| group.permission == HIDDEN);
-        let suffix = if is_hidden && archive.served.contains(&index) { ":joining" } else { "" };
+        let is_joining = is_hidden && records.groups[&index].state == GroupState::Joining;
+        let suffix = if is_joining && archive.served.contains(&index) { ":joining" } else { "" };
         format!("{}{suffix}", manifest::group_name(desired.validated, index))
     });
     // It must not fall when the status is lost.
@@ -224,7 +226,7 @@ fn mounts_of(prefix: &str, location: &Location) -> Vec<SecretMount> {
     mounts.collect()
 }
 
-fn policy(archive: &Archive) -> impl Iterator<Item = (String, String)> {
+fn policy(archive: &Archive, version: &str) -> impl Iterator<Item = (String, String)> {
     let hours = |period: std::time::Duration| (period.as_secs() / 3_600).to_string();
     let fields = [
         ("archiveIntervalMillis", Some(archive.interval().as_millis().to_string())),
@@ -232,7 +234,7 @@ fn policy(archive: &Archive) -> impl Iterator<Item = (String, String)> {
         ("archiveRetentionHours", archive.retention().map(hours)),
         ("archiveSite", archive.site.clone()),
         ("archivePrimary", archive.primary.clone()),
-        ("archiveMaxLagMillis", archive.max_lag().map(|lag| lag.as_millis().to_string())),
+        ("archiveMaxLagMillis", archive.max_lag(version).map(|lag| lag.as_millis().to_string())),
     ];
     fields.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?)))
 }

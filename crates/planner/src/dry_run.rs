@@ -151,7 +151,7 @@ pub fn simulate(validated: &Validated, observed: &Observed, now: Timestamp) -> D
     }
 
     let spec = &validated.cluster().spec;
-    let weaknesses = [weaknesses::of_durability(spec), weaknesses::of_security(validated)];
+    let weaknesses = [weaknesses::of_durability(validated), weaknesses::of_security(validated)];
     let weaknesses =
         Vec::from_iter(weaknesses.iter().filter_map(|found| sentence_with_patch(validated, found)));
 

@@ -311,7 +311,8 @@ pub const MANUAL: &[Reason] = &[
          standby, a growing lag can also mean that the primary is down.",
         "The message of `Archived` has the storage's error: check `archive.url`, `archive.endpoint`, the Secret of \
          `archive.credentials` and egress rules. Brokers catch up by themselves. If the outage lasts, raise \
-         `brokers.storage.size`, or remove `archive`, which leaves a gap in the backup.",
+         `brokers.storage.size`, or remove `archive`, which leaves a gap in the backup. With two sites, `maxLag: 0s` \
+         resumes sends; set it only if the standby will not be promoted.",
     ),
     entry(
         "ArchiveDamaged",
@@ -1057,7 +1058,8 @@ pub const MANUAL: &[Reason] = &[
     entry(
         "TransactionsUndecided",
         "Producers have not committed or rolled back transactions for ten minutes. Most often no producer of the \
-         producer group is connected, or the connected ones report the state as unknown. The transactions stay open \
+         producer group is connected, or the connected ones report the state as unknown. The rollback of a producer \
+         that has restarted or reconnected counts only after it has sent a transaction to that topic and broker group. The transactions stay open \
          until they are committed or rolled back, unless `transactionCheckMax` is set.",
         "`gantry transaction list` shows the messages and their producer groups. Start a producer of that producer \
          group, or repair its database; `gantry transaction check ID` asks it at once. If no producer can answer, \

@@ -6,6 +6,7 @@ use manifest::cluster::{
     TlsMode, WhenFull,
 };
 use manifest::patch::{self, Patch};
+use manifest::units::format_duration;
 use manifest::versions::is_before_1;
 use manifest::{CLEAN_FORCIBLY, Validated};
 use serde_json::json;
@@ -29,7 +30,8 @@ fn weakness(text: impl Into<String>, remedy: impl IntoIterator<Item = Patch>) ->
 }
 
 /// Returns the values with which a power cut, a lost disk or a full disk can lose an acknowledged message.
-pub fn of_durability(spec: &ClusterSpec) -> Vec<Weakness> {
+pub fn of_durability(cluster: &Validated) -> Vec<Weakness> {
+    let spec = &cluster.cluster().spec;
     let brokers = &spec.brokers;
     if brokers.storage.kind == StorageType::EmptyDir {
         return vec![weakness("spec.brokers.storage.type is EmptyDir: messages are lost with their pod", [])];
@@ -48,6 +50,13 @@ pub fn of_durability(spec: &ClusterSpec) -> Vec<Weakness> {
         let setting = has_setting.then(|| Patch::remove(&format!("/brokers/config/{CLEAN_FORCIBLY}")));
 
         found.push(weakness(text, [field].into_iter().chain(setting)));
+    }
+
+    let of_site = spec.archive.as_ref().filter(|archive| archive.site.is_some());
+    if let Some(archive) = of_site.filter(|archive| archive.max_lag(cluster.version()).is_none()) {
+        let text =
+            "spec.archive.maxLag sets no limit: after a forced promotion, both sites can accept messages";
+        found.push(weakness(text, [Patch::set("/archive/maxLag", format_duration(archive.site_lag()))]));
     }
     found
 }

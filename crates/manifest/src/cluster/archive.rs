@@ -12,6 +12,11 @@ use settings::archive_url::Url;
 use super::schema;
 use super::security::SecretRef;
 use crate::units::parse_duration;
+use crate::versions::is_before_1;
+
+const MIN_LAG_INTERVALS: u32 = 3;
+/// Without a limit, a site that is cut off would keep acknowledging messages after the other's promotion.
+const SITE_MAX_LAG: Duration = Duration::from_secs(60);
 
 /// The continuous backup of all broker groups.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -42,7 +47,8 @@ pub struct Archive {
     #[schemars(length(min = 1, max = 63))]
     pub primary: Option<String>,
     /// Masters reject messages while the archive is further behind than this, a duration from three times `interval`
-    /// to `24h`. Default: no limit. Live.
+    /// to `24h`, or `0s` for no limit. Default: with `site`, `1m`, or three times `interval` if that is longer; otherwise,
+    /// and in a cluster of 0.3, no limit. Live.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::duration")]
     pub max_lag: Option<String>,
@@ -147,8 +153,23 @@ impl Archive {
         parse_duration(self.retention.as_ref()?)
     }
 
-    pub fn max_lag(&self) -> Option<Duration> {
-        parse_duration(self.max_lag.as_ref()?)
+    /// Returns the shortest `maxLag`. With less, one slow upload would stop sends.
+    pub fn min_lag(&self) -> Duration {
+        self.interval().saturating_mul(MIN_LAG_INTERVALS)
+    }
+
+    /// Returns the default of `maxLag` with two sites.
+    pub fn site_lag(&self) -> Duration {
+        SITE_MAX_LAG.max(self.min_lag())
+    }
+
+    /// Returns the limit that applies in a cluster of this version, if there is one.
+    pub fn max_lag(&self, version: &str) -> Option<Duration> {
+        match &self.max_lag {
+            Some(named) => parse_duration(named).filter(|lag| !lag.is_zero()),
+            None if self.site.is_none() || is_before_1(version) => None,
+            None => Some(self.site_lag()),
+        }
     }
 
     /// Returns whether this site should accept messages, which a single site always should.

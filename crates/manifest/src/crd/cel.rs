@@ -302,9 +302,9 @@ pub(crate) fn rules() -> Vec<Rule> {
         rule(
             "spec.archive",
             ".maxLag",
-            "!has(self.maxLag) || self.maxLag.contains('d') || self.interval.contains('d') || duration(self.maxLag) >= \
-             duration(self.interval) + duration(self.interval) + duration(self.interval)",
-            "must be at least three times interval; remove it for no limit",
+            "!has(self.maxLag) || self.maxLag.contains('d') || self.interval.contains('d') || duration(self.maxLag) == \
+             duration('0s') || duration(self.maxLag) >= duration(self.interval) + duration(self.interval) + duration(self.interval)",
+            "must be at least three times interval, or 0s for no limit",
         ),
         rule(
             "spec.archive",

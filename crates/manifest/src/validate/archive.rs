@@ -11,6 +11,7 @@ use crate::cluster::{Archive, ClusterSpec, Location, Restore};
 use crate::problem::{Problem, Problems};
 use crate::units::{format_duration, parse_duration};
 use crate::validate::kubernetes::is_name;
+use crate::versions::CURRENT;
 
 const FILE: &str = "file://";
 /// How a URL starts, as the CRD spells it.
@@ -18,8 +19,6 @@ const URL_STARTS: [&str; 4] = ["s3://", "gs://", "az://", "file:///"];
 const MAX_WINDOW_DAYS: u64 = 3_650;
 pub(crate) const MAX_RETENTION_DAYS: u64 = 36_500;
 const MAX_LAG: Duration = Duration::from_secs(86_400);
-/// A lower `maxLag` would reject messages after one slow upload.
-const MIN_LAG_INTERVALS: u32 = 3;
 
 /// Adds all violations of these rules to `problems`.
 pub(crate) fn check(spec: &ClusterSpec, problems: &mut Problems) {
@@ -182,10 +181,10 @@ fn check_times(archive: &Archive, file_reserved_time: &str, problems: &mut Probl
             problems.reject("spec.archive.retention", retention, text);
         }
     }
-    let min_lag = archive.interval().saturating_mul(MIN_LAG_INTERVALS);
-    if archive.max_lag().is_some_and(|lag| !(min_lag..=MAX_LAG).contains(&lag)) {
+    let min_lag = archive.min_lag();
+    if archive.max_lag(CURRENT).is_some_and(|lag| !(min_lag..=MAX_LAG).contains(&lag)) {
         let text = format!(
-            "must be between {}, which is three times spec.archive.interval, and 24h; remove it for no limit",
+            "must be between {}, which is three times spec.archive.interval, and 24h, or 0s for no limit",
             format_duration(min_lag)
         );
         problems.reject("spec.archive.maxLag", &archive.max_lag, text);

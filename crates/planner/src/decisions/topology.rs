@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use manifest::BrokerRole;
 use manifest::cluster::status::GroupState;
 use manifest::cluster::{ListenerType, LostVolume, StorageType};
+use manifest::versions::is_before_1;
 
-use super::applied_config::{name_servers_since, permission_since};
+use super::applied_config::{configured_permission, name_servers_since, permission_since};
 use super::name_servers::{self, NameServers};
 use super::replicas::{self, Replicas};
 use super::rollout::{RestartMethod, RolloutDecision};
@@ -16,11 +17,12 @@ use crate::decisions::volumes::AllVolumes;
 use crate::desired::Desired;
 use crate::labels::{REPLACE, STORE_ID};
 use crate::observed::{GroupMaster, StoreState};
+use crate::records::groups::running_groups;
 use crate::resources;
 use crate::running::members::{ObservedGroup, ObservedMembers};
 use crate::running::stored_config::{self, expected_store};
 use crate::step::{WaitReason, Waiting};
-use crate::topology::{GroupTopology, READ_ONLY, READ_WRITE, Topology, VolumeTemplate};
+use crate::topology::{GroupTopology, HIDDEN, READ_ONLY, READ_WRITE, Topology, VolumeTemplate};
 
 pub(crate) fn decide_topology(
     desired: &Desired,
@@ -76,6 +78,7 @@ pub(crate) fn decide_topology(
         outcome.waiting.extend(volumes.waiting.clone());
         let permission = match record.state {
             GroupState::Joining => scale_out::permission(desired, members, index, outcome),
+            _ if awaits_other_copies(desired, outcome, index) => HIDDEN,
             _ if desired.spec().stopped || decision.read_only.contains(&index) => READ_ONLY,
             state if key_moves::has_producers(desired, index, state) => READ_WRITE,
             _ => READ_ONLY,
@@ -93,6 +96,18 @@ pub(crate) fn decide_topology(
     }
 
     (topology, all_volumes)
+}
+
+/// Whether a broker group of a copy stays closed until all are restored. One of them may yet meet damage, and a new copy
+/// of another time would lack what clients have sent meanwhile.
+fn awaits_other_copies(desired: &Desired, outcome: &Outcome, group: u32) -> bool {
+    let served = &outcome.archive.served;
+    let is_copy = desired.spec().restore.as_ref().is_some_and(|restore| restore.from.is_some());
+    let is_partial = running_groups(&outcome.records).any(|index| !served.contains(&index));
+    let is_open = configured_permission(desired, group).is_some_and(|permission| permission != HIDDEN);
+    let is_standby = desired.spec().archive.as_ref().is_some_and(|archive| !archive.is_primary_site());
+
+    is_copy && is_partial && !is_open && !is_standby && !is_before_1(&desired.effective.version)
 }
 
 /// Returns the next replica count of a running broker group, and reports what its scaling waits for.

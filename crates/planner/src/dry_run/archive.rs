@@ -15,16 +15,14 @@ pub fn approvals(before: &Validated, after: &Validated) -> Vec<String> {
     let new = new_spec.archive.as_ref();
 
     let mut found = Vec::from_iter(new.and_then(|new| stops_writes(old, new)));
-    found.extend(
-        new.and_then(Archive::max_lag)
-            .filter(|lag| old.and_then(Archive::max_lag).is_none_or(|old| *lag < old))
-            .map(|lag| {
-                format!(
-                    "spec.archive.maxLag: masters reject messages when the archive is unreachable for {}",
-                    format_duration(lag)
-                )
-            }),
-    );
+    let old_lag = old.and_then(|old| old.max_lag(before.version()));
+    let new_lag = new.and_then(|new| new.max_lag(after.version()));
+    found.extend(new_lag.filter(|lag| old_lag.is_none_or(|old| *lag < old)).map(|lag| {
+        format!(
+            "spec.archive.maxLag: masters reject messages when the archive is unreachable for {}",
+            format_duration(lag)
+        )
+    }));
 
     let Some(old) = old else { return found };
     let local = format_duration(manifest::resolve(after).brokers.file_reserved_time);
@@ -158,9 +156,9 @@ mod tests {
             (json!({}), json!({ "window": "1d" }), "spec.archive.window falls from 7d to 1d"),
             (json!({}), json!({ "maxLag": "1m" }), "spec.archive.maxLag"),
             (json!({ "maxLag": "1m" }), json!({ "maxLag": "2m" }), ""),
-            (json!({}), sites("a"), ""),
+            (json!({}), sites("a"), "spec.archive.maxLag"),
             (sites("a"), sites("b"), "spec.archive.primary is b"),
-            (Value::Null, sites("b"), "spec.archive.primary is b"),
+            (Value::Null, sites("b"), "spec.archive.primary is b; spec.archive.maxLag"),
             (sites("b"), sites("a"), ""),
         ];
         for (before, after, expected) in cases {

@@ -93,7 +93,7 @@ pub(crate) fn ignored_restore(
         let millis = |time: Option<Timestamp>| time.map(Timestamp::as_millisecond);
         return (millis(applied.parse().ok()) != millis(restore.time())).then(|| {
             format!(
-                "spec.restore.time: has no effect: a broker group already serves clients, so the others are restored to \
+                "spec.restore.time: has no effect: a broker group is already restored, so the others are restored to \
                  the same time, {applied}; for another time, delete the cluster and its volumes first"
             )
         });

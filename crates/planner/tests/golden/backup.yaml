@@ -1854,7 +1854,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: fc47a98b3970b77c
+    gantry.rs/intent-hash: 031962638250be7e
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: orders
@@ -2461,7 +2461,7 @@ spec:
         severity: critical
     - alert: GantryArchiveLag
       annotations:
-        description: "The message of `Archived` has the storage's error: check `archive.url`, `archive.endpoint`, the Secret of `archive.credentials` and egress rules. Brokers catch up by themselves. If the outage lasts, raise `brokers.storage.size`, or remove `archive`, which leaves a gap in the backup."
+        description: "The message of `Archived` has the storage's error: check `archive.url`, `archive.endpoint`, the Secret of `archive.credentials` and egress rules. Brokers catch up by themselves. If the outage lasts, raise `brokers.storage.size`, or remove `archive`, which leaves a gap in the backup. With two sites, `maxLag: 0s` resumes sends; set it only if the standby will not be promoted."
         runbook: docs/troubleshooting.md#archivebehind
         runbook_url: docs/troubleshooting.md#archivebehind
         summary: the archive of {{ $labels.pod }} is {{ $value | humanizeDuration }} behind
@@ -2474,7 +2474,7 @@ spec:
         severity: warning
     - alert: GantryArchiveUnreachable
       annotations:
-        description: "The message of `Archived` has the storage's error: check `archive.url`, `archive.endpoint`, the Secret of `archive.credentials` and egress rules. Brokers catch up by themselves. If the outage lasts, raise `brokers.storage.size`, or remove `archive`, which leaves a gap in the backup."
+        description: "The message of `Archived` has the storage's error: check `archive.url`, `archive.endpoint`, the Secret of `archive.credentials` and egress rules. Brokers catch up by themselves. If the outage lasts, raise `brokers.storage.size`, or remove `archive`, which leaves a gap in the backup. With two sites, `maxLag: 0s` resumes sends; set it only if the standby will not be promoted."
         runbook: docs/troubleshooting.md#archivebehind
         runbook_url: docs/troubleshooting.md#archivebehind
         summary: the storage of the archive keeps failing for {{ $labels.pod }}
@@ -2518,7 +2518,7 @@ spec:
         severity: warning
     - alert: GantryArchiveFillsDisk
       annotations:
-        description: "The message of `Archived` has the storage's error: check `archive.url`, `archive.endpoint`, the Secret of `archive.credentials` and egress rules. Brokers catch up by themselves. If the outage lasts, raise `brokers.storage.size`, or remove `archive`, which leaves a gap in the backup."
+        description: "The message of `Archived` has the storage's error: check `archive.url`, `archive.endpoint`, the Secret of `archive.credentials` and egress rules. Brokers catch up by themselves. If the outage lasts, raise `brokers.storage.size`, or remove `archive`, which leaves a gap in the backup. With two sites, `maxLag: 0s` resumes sends; set it only if the standby will not be promoted."
         runbook: docs/troubleshooting.md#archivebehind
         runbook_url: docs/troubleshooting.md#archivebehind
         summary: >-

@@ -74,9 +74,14 @@ fn archive_cases() -> Vec<Case> {
             archive(json!({ "interval": "999ms" })),
         ),
         case(
-            "must be at least three times interval; remove it for no limit",
+            "must be at least three times interval, or 0s for no limit",
             archive(json!({ "maxLag": "15s" })),
             archive(json!({ "maxLag": "14s" })),
+        ),
+        case(
+            "must be at least three times interval, or 0s for no limit",
+            archive(json!({ "maxLag": "0s" })),
+            archive(json!({ "maxLag": "1ms" })),
         ),
         case(
             "site and primary must be set together: site names this site, and primary the one that accepts messages",

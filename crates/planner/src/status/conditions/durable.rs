@@ -6,7 +6,7 @@ use crate::weaknesses::{self, Weakness};
 
 impl View<'_, '_> {
     pub(super) fn durable(&self) -> ConditionState {
-        match self.describe(&weaknesses::of_durability(self.desired.spec())) {
+        match self.describe(&weaknesses::of_durability(self.desired.validated)) {
             Some(text) => state("False", "MayLoseMessages", text),
             None => state(
                 "True",

@@ -332,6 +332,42 @@ fn long_copy_is_progress_and_its_settings_reach_only_new_broker_groups() {
 }
 
 #[test]
+fn no_broker_group_of_a_copy_serves_clients_until_all_are_restored() {
+    let mut spec = spec();
+    spec["restore"] = json!({ "from": { "url": "s3://backups/source" } });
+    let mut world = World::new(load(&spec), false);
+
+    world.bucket.copying = [1].into();
+    run(&mut world, 40);
+    assert!(archive(&world).groups[0].served);
+    assert_eq!(values(&world, "brokerPermission"), ["0"]);
+
+    world.bucket.copying.clear();
+    settle(&mut world);
+    assert_eq!(values(&world, "brokerPermission"), ["6"]);
+}
+
+#[test]
+fn a_master_of_one_of_two_sites_needs_a_lease_unless_the_manifest_declines_it() {
+    let cases = [
+        (json!({}), &[][..]),
+        (json!({ "site": "a", "primary": "a" }), &["60000"]),
+        (json!({ "site": "a", "primary": "a", "interval": "1m" }), &["180000"]),
+        (json!({ "site": "a", "primary": "a", "maxLag": "0s" }), &[]),
+    ];
+
+    for (mut fields, expected) in cases {
+        fields["url"] = json!("s3://backups/mq");
+        let mut spec = spec();
+        spec["archive"] = fields;
+        let mut world = World::new(load(&spec), false);
+
+        settle(&mut world);
+        assert_eq!(values(&world, "archiveMaxLagMillis"), expected, "{spec}");
+    }
+}
+
+#[test]
 fn running_cluster_archives_once_its_pods_have_the_secrets_and_never_restores() {
     let mut spec = spec();
     let mut wanted = spec["archive"].take();
