@@ -116,7 +116,8 @@ pub(crate) async fn take_snapshot(
     }
     snapshot.offsets = offsets.swap_remove(0);
     let mut subscriptions = replica::subscriptions(&master).await?.unwrap_or_default();
-    snapshot.losses = subscriptions.iter().map(|(key, it)| (key.clone(), it.losses())).collect();
+    let with_losses = subscriptions.iter().filter(|(_, it)| it.losses().messages() != [0, 0]);
+    snapshot.losses = with_losses.map(|(key, it)| (key.clone(), it.clone())).collect();
     // A consumer that ran only briefly has a start time but no offsets.
     subscriptions.retain(|_, subscription| !subscription.has_only_history());
     for (topic, group) in subscriptions.keys().filter_map(|key| key.split_once('@')) {

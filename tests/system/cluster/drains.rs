@@ -13,6 +13,7 @@ use planner::observed::{ExclusiveMetadata, Observation, ObservedDrain, ReaderId}
 use protocol::bodies::heartbeat::{ConsumerData, HeartbeatData, SubscriptionData};
 use protocol::bodies::message_queue::MessageQueue;
 use protocol::bodies::running_info::{ConsumerRunningInfo, ProcessQueueInfo};
+use protocol::bodies::stats::ConsumeStats;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
 use protocol::codes::{RequestCode, ResponseCode};
@@ -24,11 +25,14 @@ use store::disk::real::RealDisk;
 use store::{Batch, Store, StoreConfig};
 use testkit::ports::reserve;
 use testkit::wait::until;
+use tests::cli::Cli;
 use tests::cluster::Cluster;
 use tests::connection::{Connection, Response as BrokerResponse};
 use tests::gateway::Gateway;
 use tests::ledger::Ledger;
 use tests::options::Options;
+
+use super::messages::ClusterCli;
 
 const TOPIC: &str = "Held";
 const READERS: &str = "readers";
@@ -79,12 +83,7 @@ fn drain_is_blocked_by_consumer_lag_and_writable_routes() {
 
     commit(&mut broker, 1, 2);
     assert_eq!(drain_status(), ObservedDrain::default());
-    // `gantry up` delivers the store's id after the start, and each delivery resets settings changed by request.
-    until("the broker to receive its store id", || {
-        let config = succeed(&mut broker, RequestCode::GET_BROKER_CONFIG, &NoFields, b"").body;
-        let is_set = |line: &str| line.strip_prefix("expectedStoreId=").is_some_and(|id| !id.is_empty());
-        String::from_utf8_lossy(&config).lines().any(is_set).then_some(())
-    });
+    until_configured(&mut broker);
     succeed(&mut broker, RequestCode::UPDATE_BROKER_CONFIG, &NoFields, b"brokerPermission=4");
     until("routes to become read-only", || drain_status().routes_are_read_only.then_some(()));
 
@@ -418,8 +417,72 @@ fn drain_waits_for_an_offline_mqtt_session_and_the_planner_finds_the_home_group(
     });
 }
 
+#[test]
+fn counts_of_a_cancelled_drain_are_not_reported_twice() {
+    let cluster = Cluster::start("drains", &Options { groups: 2, ..Options::default() });
+    let [mut drained, mut successor] =
+        [0, 1].map(|group| Connection::connect(&cluster.broker(group)).unwrap());
+    for _ in 0..3 {
+        assert!(Ledger::default().send(&mut drained, TOPIC, 0, 100).unwrap());
+    }
+    commit(&mut drained, 0, 1);
+    until_configured(&mut successor);
+
+    let client = BlockingMembers::new();
+    let name_servers = vec![cluster.name_server(0)];
+    let draining = DrainTarget { name_servers, successors: vec![master(&cluster, 1)], ..draining(&cluster) };
+    let counts = ExclusiveMetadata { has_loss_counts: true, ..ExclusiveMetadata::default() };
+    assert_eq!(client.runtime.block_on(client.members.copy_exclusive_metadata(&draining, &counts)), Ok(1));
+
+    let _reader = connect(&cluster.broker(1));
+    let stats =
+        succeed(&mut successor, RequestCode::GET_CONSUME_STATS, &Fields(&[("consumerGroup", READERS)]), b"");
+    assert_eq!(ConsumeStats::decode(&stats.body).unwrap().skipped, BTreeMap::new());
+}
+
+#[test]
+fn a_forced_removal_counts_the_unread_messages_of_a_running_consumer() {
+    let manifest = |groups: u32| {
+        format!(
+            "{{ apiVersion: gantry.rs/v1, kind: RocketMQCluster, metadata: {{ name: mq }}, spec: {{ brokers: {{ groups: \
+             {groups}, replicasPerGroup: 1, storage: {{ size: 1Gi }}, scaleIn: {{ policy: Force }}, \
+             config: {{ writeGraceMillis: '0' }} }} }} }}"
+        )
+    };
+    let cli = ClusterCli(Cluster::from_manifest(&manifest(2)));
+    cli.run_ok("topic create Held --ordered=false");
+
+    let ClusterCli(mut cluster) = cli;
+    let [mut successor, mut removed] =
+        [0, 1].map(|group| Connection::connect(&cluster.broker(group)).unwrap());
+    for _ in 0..3 {
+        assert!(Ledger::default().send(&mut removed, TOPIC, 0, 100).unwrap());
+    }
+    commit(&mut removed, 0, 1);
+    let _reader = connect(&cluster.broker(0));
+
+    cluster.edit(&manifest(1));
+    let skipped = until("the successor to report the count", || {
+        let fields = Fields(&[("consumerGroup", READERS)]);
+        let stats = succeed(&mut successor, RequestCode::GET_CONSUME_STATS, &fields, b"");
+        ConsumeStats::decode(&stats.body).unwrap().skipped.remove(TOPIC)
+    });
+    assert_eq!(skipped.messages, 2);
+}
+
+/// Waits for the settings that `gantry up` delivers after the start. Each delivery resets settings changed by request.
+fn until_configured(broker: &mut Connection) {
+    for key in ["expectedStoreId=", "otherBrokerGroups="] {
+        until(&format!("the broker to receive {key}"), || {
+            let config = succeed(broker, RequestCode::GET_BROKER_CONFIG, &NoFields, b"").body;
+            let is_set = |line: &str| line.strip_prefix(key).is_some_and(|value| !value.is_empty());
+            String::from_utf8_lossy(&config).lines().any(is_set)
+        });
+    }
+}
+
 /// Sends MQTT packets, and returns the first byte and the body of the next packet from the gateway.
-fn mqtt(stream: &mut TcpStream, packets: &[u8]) -> (u8, Vec<u8>) {
+pub(super) fn mqtt(stream: &mut TcpStream, packets: &[u8]) -> (u8, Vec<u8>) {
     stream.write_all(packets).expect("the gateway reads");
     let mut head = [0; 2];
     stream.read_exact(&mut head).expect("the gateway answers");

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use daemon::metrics::Families;
-use protocol::bodies::subscriptions::{LossCount, Subscription};
+use protocol::bodies::subscriptions::{LossCount, Losses};
 
 use crate::catalog::state::Catalog;
 
@@ -23,11 +23,12 @@ struct Series {
 impl LossSeries {
     /// Collects at most `limit` series of each count.
     pub fn measure(catalog: &Catalog, limit: usize) -> LossSeries {
-        let latest = |count_of: fn(&Subscription) -> Option<LossCount>| {
+        let live = catalog.live.load();
+        let latest = |count_of: fn(Losses) -> LossCount| {
             let mut all = Vec::new();
             catalog.offsets.subscriptions.visit_losses(|group, topic, subscription| {
                 let series = |count| Series { group: group.to_owned(), topic: topic.to_owned(), count };
-                all.extend(count_of(subscription).map(series));
+                all.extend(count_of(subscription.losses_without(&live.other_groups)).if_any().map(series));
             });
 
             all.sort_by_key(|series| Reverse(series.count.last_time_ms));

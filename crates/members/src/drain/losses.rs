@@ -26,12 +26,12 @@ pub(crate) async fn unmoved(
     draining: &DrainTarget,
     outstanding: &Outstanding,
 ) -> Result<Option<Unmoved>, QueryError> {
-    if draining.successors.is_empty() || outstanding.remaining > 0 {
+    if draining.successors.is_empty() {
         return Ok(None);
     }
 
     let broker_name = &draining.master.name;
-    let mut own = own_losses(outstanding);
+    let mut own = own_losses(draining, outstanding);
 
     // An earlier attempt may have chosen another successor than the first.
     let mut successors = open_all(connections, &draining.successors).await?;
@@ -43,6 +43,12 @@ pub(crate) async fn unmoved(
     // A consumer group that returned after that attempt has lost nothing after all.
     moved.keys().for_each(|key| _ = own.entry(key.clone()).or_default());
     own.retain(|key, losses| losses.messages() != moved.get(key).copied().unwrap_or_default().messages());
+    if outstanding.remaining > 0 {
+        // Only a forced removal moves counts while consumers read, and it cannot wait until they stop falling.
+        let has_grown =
+            |own: &Losses, moved: &Losses| own.messages().iter().sum::<u64>() > moved.messages().iter().sum();
+        own.retain(|key, losses| moved.get(key).is_none_or(|moved| has_grown(losses, moved)));
+    }
 
     if own.is_empty() {
         return Ok(None);
@@ -71,9 +77,12 @@ pub(crate) async fn move_all(
 }
 
 /// Returns the losses of the draining group, with the unread messages that its removal abandons.
-fn own_losses(outstanding: &Outstanding) -> BTreeMap<String, Losses> {
-    let mut losses = outstanding.losses.clone();
-    for (key, messages) in &outstanding.idle_lags {
+fn own_losses(draining: &DrainTarget, outstanding: &Outstanding) -> BTreeMap<String, Losses> {
+    let others = Vec::from_iter(draining.other_masters.iter().map(|master| master.name.clone()));
+    let counted = outstanding.losses.iter().map(|(key, it)| (key.clone(), it.losses_without(&others)));
+
+    let mut losses = BTreeMap::from_iter(counted);
+    for (key, messages) in &outstanding.lags {
         losses
             .entry(key.clone())
             .or_default()

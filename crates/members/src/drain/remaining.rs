@@ -29,7 +29,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use planner::observed::ReaderId;
-use protocol::bodies::subscriptions::Losses;
+use protocol::bodies::subscriptions::Subscription;
 use protocol::names::{self, HALF_READER, is_system_group};
 use protocol::pop;
 
@@ -50,8 +50,8 @@ pub(crate) struct Snapshot {
     pub(crate) last_stored_ms: BTreeMap<String, Vec<i64>>,
     /// The topics whose messages do not expire before they have a consumer group.
     pub(crate) kept_for_first_group: BTreeSet<String>,
-    /// The broker's counts of lost messages, by `topic@group`.
-    pub(crate) losses: BTreeMap<String, Losses>,
+    /// The broker's subscriptions that count lost messages, by `topic@group`.
+    pub(crate) losses: BTreeMap<String, Subscription>,
     /// The number of unacknowledged messages in lite topics, by `parent@group`.
     pub(crate) unread_lite: BTreeMap<String, u64>,
     /// The topics with messages that a persistent MQTT session has yet to read.
@@ -98,10 +98,10 @@ pub(crate) struct Connected {
 pub(crate) struct Outstanding {
     pub(crate) remaining: u64,
     pub(crate) idle: BTreeMap<ReaderId, Idle>,
-    /// The unread messages of the consumer groups in `idle`, by `topic@group`.
-    pub(crate) idle_lags: BTreeMap<String, u64>,
-    /// What consumer groups have already lost, by `topic@group`.
-    pub(crate) losses: BTreeMap<String, Losses>,
+    /// The unread messages of the consumer groups, by `topic@group`.
+    pub(crate) lags: BTreeMap<String, u64>,
+    /// The subscriptions that have already lost messages, by `topic@group`.
+    pub(crate) losses: BTreeMap<String, Subscription>,
     /// The ordered topics that contribute to `remaining`.
     pub(crate) unread_ordered: Vec<String>,
     /// Whether half messages contribute to `remaining`.
@@ -312,6 +312,7 @@ fn count_readers(
         }
         match presence(snapshot, group, name) {
             Presence::Reads => {
+                outstanding.lags.insert(format!("{name}@{group}"), lag);
                 outstanding.remaining = outstanding.remaining.saturating_add(lag);
                 lags.push((lag, format!("{group} on {name}: {lag}")));
             }
@@ -322,7 +323,7 @@ fn count_readers(
                     Presence::OtherTopics => ReaderId::unsubscribed(group, name),
                     _ => ReaderId::group(group),
                 };
-                outstanding.idle_lags.insert(format!("{name}@{group}"), lag);
+                outstanding.lags.insert(format!("{name}@{group}"), lag);
                 let idle = outstanding.idle.entry(reader).or_default();
                 idle.remaining = idle.remaining.saturating_add(lag);
                 let consumed = offsets.map_or(0, |offsets| offsets.values().sum());
@@ -424,10 +425,11 @@ mod tests {
         ];
         for (name, bounds, offsets, expected) in cases {
             let found = connect(snapshot("T", bounds, "g", offsets), "g", &[subscribes(&["T"])]);
-            let lags = if expected == 0 { vec![] } else { vec![format!("g on T: {expected}")] };
+            let top_lags = Vec::from_iter((expected > 0).then(|| format!("g on T: {expected}")));
+            let lags = BTreeMap::from_iter((expected > 0).then(|| ("T@g".to_owned(), expected)));
             assert_eq!(
                 outstanding(&found),
-                Outstanding { remaining: expected, top_lags: lags, ..Outstanding::default() },
+                Outstanding { remaining: expected, top_lags, lags, ..Outstanding::default() },
                 "{name}"
             );
         }

@@ -12,6 +12,9 @@ use crate::time::elapsed;
 
 /// With policy `Force`: how long members have to confirm that they are read-only.
 const FORCED_DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
+/// With policy `Force`: how long after the change to read-only the counts of lost messages may take to move. It includes
+/// the master's `writeGraceMillis`.
+const FORCED_COUNTS_TIMEOUT: Duration = Duration::from_secs(180);
 
 /// Maximum number of topics and groups listed in a message.
 pub(super) const MAX_LISTED_NAMES: usize = 3;
@@ -79,7 +82,9 @@ impl DrainPhase {
 pub(crate) fn decide(drain: &Drain) -> Progress {
     let Some(since) = drain.read_only_since else { return decide_unconfirmed(drain) };
     if drain.is_forced() {
-        return Progress::Drained;
+        let has_counts = drain.observed.known().is_some_and(|observed| observed.exclusive.has_loss_counts);
+        let may_wait = elapsed(since, drain.now) <= FORCED_COUNTS_TIMEOUT;
+        return if has_counts && may_wait { Progress::MovingLossCounts } else { Progress::Drained };
     }
 
     let Observation::Known(observed) = drain.observed else {
@@ -103,7 +108,7 @@ pub(crate) fn decide(drain: &Drain) -> Progress {
     }
     if observed.has_open_transactions {
         let text = "it has open transactions (gantry transaction list); start their producers, or end them with gantry \
-                    transaction commit or rollback";
+                    transaction commit or rollback, because the rollback of a restarted producer does not count here";
         let remedy = "they stay until somebody decides";
         return drain.until_timeout(WaitReason::Draining, DrainPhase::Draining, text, remedy);
     }
@@ -422,6 +427,16 @@ mod tests {
             ("counts of losses", drain(Observation::Known(&counted), 60), "MovingLossCounts"),
             ("empty", drain(Observation::Known(&empty), 60), "Done"),
             ("forced", Drain { policy: ScaleInPolicy::Force, ..drain(Observation::Unknown, 0) }, "Done"),
+            (
+                "forced, with counts of losses",
+                Drain { policy: ScaleInPolicy::Force, ..drain(Observation::Known(&counted), 90) },
+                "MovingLossCounts",
+            ),
+            (
+                "forced, and the counts do not move",
+                Drain { policy: ScaleInPolicy::Force, ..drain(Observation::Known(&counted), 181) },
+                "Done",
+            ),
             ("forced, but writes are on", forced(59), "Draining"),
             ("forced, and its master is silent", forced(61), "TimedOut"),
             ("forced, and its master does not run", Drain { master_runs: false, ..forced(59) }, "Draining"),

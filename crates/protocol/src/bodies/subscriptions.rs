@@ -94,6 +94,17 @@ impl Subscription {
         }
     }
 
+    /// Returns both counts without the parts from these broker groups. After a cancelled drain, a broker group still
+    /// reports what it has sent.
+    pub fn losses_without(&self, broker_names: &[String]) -> Losses {
+        let mut losses = self.losses();
+        for (_, part) in self.inherited.iter().filter(|(name, _)| broker_names.contains(name)) {
+            losses.deleted_unread.remove(part.deleted_unread);
+            losses.skipped.remove(part.skipped);
+        }
+        losses
+    }
+
     /// Returns the part of the counts that comes from a removed broker group.
     pub fn inherited_from(&self, broker_name: &str) -> Option<Losses> {
         self.inherited.iter().find(|(name, _)| name == broker_name).map(|(_, losses)| *losses)
@@ -105,9 +116,9 @@ impl Subscription {
         let earlier = self.inherited_from(broker_name).unwrap_or_default();
         let replace = |part: fn(Losses) -> LossCount| {
             let mut count = part(total);
-            count.messages = count.messages.saturating_sub(part(earlier).messages);
+            count.remove(part(earlier));
             count.add(part(losses));
-            (count.messages > 0).then_some(count)
+            count.if_any()
         };
         self.deleted_unread = replace(|losses| losses.deleted_unread);
         self.skipped = replace(|losses| losses.skipped);
@@ -230,6 +241,15 @@ impl LossCount {
     pub fn add(&mut self, other: LossCount) {
         self.messages = self.messages.saturating_add(other.messages);
         self.last_time_ms = self.last_time_ms.max(other.last_time_ms);
+    }
+
+    /// Returns the count unless it is zero.
+    pub fn if_any(self) -> Option<LossCount> {
+        (self.messages > 0).then_some(self)
+    }
+
+    fn remove(&mut self, part: LossCount) {
+        self.messages = self.messages.saturating_sub(part.messages);
     }
 }
 

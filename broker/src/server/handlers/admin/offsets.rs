@@ -7,6 +7,7 @@ use protocol::bodies::group_list::GroupList;
 use protocol::bodies::offsets::{ConsumerOffsetSerializeWrapper, CorrectionOffsets};
 use protocol::bodies::reset_offset::ResetOffset;
 use protocol::bodies::stats::{ConsumeStats, ConsumeStatsList, OffsetWrapper};
+use protocol::bodies::subscriptions::LossCount;
 use protocol::bodies::topic_list::TopicList;
 use protocol::json::JsonBody;
 use protocol::names;
@@ -84,8 +85,10 @@ pub fn consume_stats(
     let requested = requested.map(BTreeSet::from_iter);
     broker.offsets.subscriptions.visit_group(&r.consumer_group, |topic, subscription| {
         if requested.as_ref().is_none_or(|requested| requested.contains(topic)) {
-            stats.deleted_unread.extend(subscription.deleted_unread.map(|count| (topic.to_owned(), count)));
-            stats.skipped.extend(subscription.skipped.map(|count| (topic.to_owned(), count)));
+            let losses = subscription.losses_without(&broker.live.load().other_groups);
+            let entry = |count: LossCount| Some((topic.to_owned(), count.if_any()?));
+            stats.deleted_unread.extend(entry(losses.deleted_unread));
+            stats.skipped.extend(entry(losses.skipped));
         }
     });
     Ok(Estimate { value: stats, is_pending })
