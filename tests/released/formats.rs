@@ -15,6 +15,7 @@
 //! | `../1.0.0-formats/order-facts.json` | a topic's moves of keys and last due times | `broker/src/catalog/tables/subscriptions.rs` |
 //! | `../1.0.0-formats/pending-resets.json` | a subscription with resets that no consumer has picked up | `broker/src/catalog/tables/offsets.rs` |
 //! | `../1.0.0-formats/provisional-list.txt` | the attribute `queue.layout` of a topic without a consumer group | `crates/queue-list/src/declared.rs` |
+//! | `../1.0.0-formats/pull-consumer.json` | the subscription of a running pull consumer | this file |
 //! | `../1.0.0-formats/slave-marker.txt` | the name of the file that shows that a slave has joined | `broker/tests/it/longer_log.rs` |
 //! | `pop-checkpoint.json` | the rows of a POP checkpoint | `broker/src/messaging/pop_state/queue_state.rs` |
 //! | `store.json` | a store's identity and features | `broker/src/cluster/identity.rs` |
@@ -198,6 +199,13 @@ fn a_released_dead_letter_that_was_moved_keeps_the_id_of_its_resent_copy() {
     assert_eq!(Vec::from_iter(letters.iter().map(copy_id)), ["6C62272E07BB014262B800000007C58D"]);
 }
 
+#[test]
+fn a_released_subscription_keeps_the_mark_of_its_pull_consumer() {
+    let subscription: Subscription =
+        serde_json::from_slice(&read("../1.0.0-formats/pull-consumer.json")).unwrap();
+    assert_eq!(subscription.history.unwrap().pulled_until_ms, Some(i64::MAX));
+}
+
 fn read(file: &str) -> Vec<u8> {
     fs::read(Path::new(env!("CARGO_MANIFEST_DIR")).join("released/0.3.0-formats").join(file)).unwrap()
 }
@@ -237,6 +245,7 @@ fn subscription() -> Subscription {
             gap(2, GapCause::Rewound),
             gap(3, GapCause::NoDelivery),
         ],
+        pulled_until_ms: None,
     };
 
     let count = |messages, last_time_ms| LossCount { messages, last_time_ms };

@@ -93,6 +93,29 @@ async fn seeks_and_commits_beyond_the_deliveries_are_gaps_after_a_restart_too() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn what_a_pull_consumer_has_fetched_stays_marked_after_it_has_left() {
+    // A consumer that assigns queues to itself does not name their topic.
+    let cases = [
+        ("CONSUME_ACTIVELY", "T", true),
+        ("CONSUME_ACTIVELY", "Other", true),
+        ("CONSUME_PASSIVELY", "T", false),
+    ];
+    for (consume_type, topic, is_pulled) in cases {
+        let mut fixture = Fixture::start().await;
+        let consumer = serde_json::json!({
+            "groupName": "G", "consumeType": consume_type, "subscriptionDataSet": [{ "topic": topic, "subString": "*" }],
+        });
+        let heartbeat = serde_json::json!({ "clientID": "c", "consumerDataSet": [consumer] });
+        fixture.wire.call(RequestCode::HEART_BEAT, &[], heartbeat.to_string().as_bytes()).await;
+        fixture.pull_one(0, "*").await;
+        fixture.commit(1).await;
+
+        let mut fixture = fixture.restart().await;
+        assert_eq!(fixture.each(|delivery| delivery.is_pulled_by_application).await[0], is_pulled);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn only_messages_that_were_never_delivered_count_as_skipped() {
     let mut fixture = Fixture::start().await;
     fixture.pull_one(0, "*").await;

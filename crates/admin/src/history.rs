@@ -70,6 +70,8 @@ pub struct Track {
 pub enum State {
     /// Delivered and acknowledged, with no retry after that.
     Consumed,
+    /// A pull consumer has fetched it and moved on, perhaps with a seek.
+    Delivered,
     /// A consumer has fetched it, and has not acknowledged it.
     InFlight,
     Retrying,

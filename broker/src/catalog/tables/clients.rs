@@ -336,7 +336,7 @@ impl Clients {
 
     /// Returns whether a connected group has pull consumers. Java's report `CONSUME_FROM_LAST_OFFSET`, whatever the
     /// application has set.
-    pub fn hides_start_position(&self, group: &str) -> bool {
+    pub fn has_pull_consumers(&self, group: &str) -> bool {
         self.inner.lock().consumers.get(group).is_some_and(|c| c.consume_type == ConsumeType::ConsumeActively)
     }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
-use protocol::bodies::heartbeat::{HeartbeatData, MessageModel};
+use protocol::bodies::heartbeat::{ConsumeType, HeartbeatData, MessageModel};
 use protocol::bodies::read_history::{Filter, Gap, GapCause, ReadHistory};
 use protocol::names::{RETRY_PREFIX, is_system_group};
 use store::Queue;
@@ -26,10 +26,11 @@ pub struct PullStart<'a> {
     pub filter: FilterText<'a>,
 }
 
-/// Records the filters of a heartbeat.
+/// Records the filters of a heartbeat, and its kinds of consumers.
 pub fn on_heartbeat(catalog: &Catalog, heartbeat: &HeartbeatData) {
     for consumer in &heartbeat.consumer_data_set {
         let group = &consumer.group_name;
+        let pulls = consumer.consume_type == ConsumeType::ConsumeActively;
         if heartbeat.without_sub {
             for topic in catalog.offsets.topics_of(group).iter().filter(|topic| has_filters(topic)) {
                 edit(catalog, group, topic, |history| history.on_unnamed_filter(now_ms()));
@@ -40,6 +41,7 @@ pub fn on_heartbeat(catalog: &Catalog, heartbeat: &HeartbeatData) {
             {
                 let filter = FilterText { kind: &data.expression_type, expression: &data.sub_string };
                 on_filter(catalog, group, &data.topic, filter);
+                on_consumer(catalog, group, &data.topic, pulls);
             }
         }
     }
@@ -63,6 +65,13 @@ pub fn on_filter(catalog: &Catalog, group: &str, topic: &str, filter: FilterText
     if has_filters(topic) {
         let filter = Filter::new(filter.kind, filter.expression);
         edit(catalog, group, topic, |history| history.on_filter(&filter, now_ms()));
+    }
+}
+
+#[cold]
+fn on_consumer(catalog: &Catalog, group: &str, topic: &str, pulls: bool) {
+    if has_filters(topic) {
+        edit(catalog, group, topic, |history| history.on_consumer(pulls, now_ms()));
     }
 }
 
@@ -96,6 +105,10 @@ pub fn on_pull(
     let is_due = reader.filter.lock().renew(pull.filter, now_ms());
     if is_due {
         on_filter(catalog, group, &queue.topic, pull.filter);
+        // One that assigns queues to itself names no topic in its heartbeats.
+        if catalog.clients.has_pull_consumers(group) {
+            on_consumer(catalog, group, &queue.topic, true);
+        }
     }
     if pull.offset > reader.delivered_to() as i64 && pull.offset <= queue.next() as i64 {
         on_position(catalog, group, queue, pull.offset);

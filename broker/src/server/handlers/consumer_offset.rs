@@ -155,7 +155,7 @@ fn start_offset(
     // A queue that is empty here still has a history, in the archive or on the master.
     let starts_after_history = stored.is_none() && start == now && offset > 0;
     if offset > min || starts_after_history {
-        let is_position_known = if broker.clients.hides_start_position(group) {
+        let is_position_known = if broker.clients.has_pull_consumers(group) {
             stored.is_some_and(|stored| stored.joined_ms < Some(now.time_ms - FIRST_REBALANCE_MS))
         } else {
             stored.is_some() || position.is_some()
@@ -186,7 +186,7 @@ fn leave_start_open(
 ) -> Result<(), ResponseError> {
     let group = &*r.consumer_group;
     let start =
-        start_time::find(broker, group, &r.topic).filter(|_| broker.clients.hides_start_position(group));
+        start_time::find(broker, group, &r.topic).filter(|_| broker.clients.has_pull_consumers(group));
     let queue = u32::try_from(r.queue_id).ok().and_then(|id| broker.store.queue(&r.topic, id));
     let Some((start, queue)) = start.zip(queue) else { return Ok(()) };
 

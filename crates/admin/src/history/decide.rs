@@ -119,9 +119,8 @@ fn track(evidence: &Evidence, group: &str) -> Track {
 
     // A missing retry would turn a failure into a success, and a missing copy would invite a second resend.
     let state = match (state, missing_records(evidence)) {
-        (State::Consumed, Some(doubt)) | (State::DeadLetter, Some(doubt @ Doubt::IncompleteSearch)) => {
-            State::Unknown(doubt)
-        }
+        (State::Consumed | State::Delivered, Some(doubt))
+        | (State::DeadLetter, Some(doubt @ Doubt::IncompleteSearch)) => State::Unknown(doubt),
         (State::Consumed, None) => {
             other_acknowledgement(group, last.map_or(&records.main, |last| &last.record), delivery)
                 .map_or(state, State::Unknown)
@@ -195,6 +194,7 @@ fn state_of(delivery: &Delivery, has_failed: bool, has_only_offsets: bool) -> St
         FilterMatch::None => State::Filtered,
         FilterMatch::All if !delivery.is_passed => State::InFlight,
         FilterMatch::All if delivery.hides_retries => State::Unknown(Doubt::RetriesHidden),
+        FilterMatch::All if delivery.is_pulled_by_application => State::Delivered,
         FilterMatch::All => State::Consumed,
     }
 }

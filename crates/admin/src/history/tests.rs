@@ -123,6 +123,7 @@ fn state_of_a_group_is_right_or_unknown() {
     for [retry, resent] in [pulled, popped] {
         let cases = [
             (vec![], passed(), State::Consumed),
+            (vec![], Delivery { is_pulled_by_application: true, ..passed() }, State::Delivered),
             (vec![], waiting.clone(), State::NotYet),
             (vec![], Delivery { is_online: false, ..waiting.clone() }, State::NotOnline),
             (vec![], Delivery { is_in_flight: true, ..waiting.clone() }, State::InFlight),

@@ -28,7 +28,7 @@ impl Outcome {
 impl Track {
     pub fn to_json(&self) -> Value {
         let state = match self.state {
-            State::Consumed => "consumed",
+            State::Consumed | State::Delivered => "consumed",
             State::Retrying => "tried_again",
             State::DeadLetter => "dead_letter",
             State::Filtered => "filtered",
@@ -43,6 +43,7 @@ impl Track {
 
         json!({
             "group": self.group, "state": state, "why_unknown": why_unknown, "in_flight": self.state == State::InFlight,
+            "only_delivered": self.state == State::Delivered,
             "resent": self.is_resent, "failed": self.failed, "clients": self.clients, "next_offset": self.next_offset,
         })
     }
@@ -66,6 +67,7 @@ impl Display for State {
     fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
         out.write_str(match self {
             State::Consumed => "consumed",
+            State::Delivered => "delivered to a pull consumer",
             State::InFlight => "delivered, not acknowledged yet",
             State::Retrying => "failed, will be retried",
             State::DeadLetter => "moved to the dead-letter queue",

@@ -64,6 +64,7 @@ pub fn groups(ctx: &RequestContext, history: &History) -> Markup {
 fn state(track: &Track) -> Markup {
     let (tone, words) = match track.state {
         State::Consumed => (Tone::Good, t!("Consumed", "已消费")),
+        State::Delivered => (Tone::Good, t!("Delivered to a pull consumer", "已投递给拉取式消费者")),
         State::InFlight => (Tone::Plain, t!("Delivered, not acknowledged", "已投递，尚未确认")),
         State::Retrying => (Tone::Warn, t!("Failed, will be retried", "消费失败，等待重试")),
         State::DeadLetter => (Tone::Bad, t!("Dead-lettered", "已进入死信队列")),

@@ -49,6 +49,8 @@ pub struct Delivery {
     pub is_broadcasting: bool,
     /// Whether the group has, or has had, consumers that are not behind a proxy or a gateway.
     pub has_remoting_consumers: bool,
+    /// Whether a pull consumer may have read the record. Its offset does not show that the application has got it.
+    pub is_pulled_by_application: bool,
     /// Whether the group reads lite topics, which have their own offsets.
     pub is_lite: bool,
     /// Whether the offset or a POP acknowledgement has passed the record.

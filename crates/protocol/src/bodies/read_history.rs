@@ -22,6 +22,10 @@ pub struct ReadHistory {
     pub filters: Vec<FilterUse>,
     /// Oldest first.
     pub gaps: Vec<Gap>,
+    /// Pull consumers may have read the messages that were stored up to this time, in Unix ms. They can seek past messages
+    /// that they have fetched. It is `i64::MAX` until a push consumer follows them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pulled_until_ms: Option<i64>,
 }
 
 /// A consumer's filter. The default stands for one that is too long to store.
@@ -106,6 +110,12 @@ impl ReadHistory {
         if self.current_filters().count() > 1 {
             self.filters.iter_mut().for_each(|known| known.used_ms = now_ms);
         }
+    }
+
+    /// Records whether a consumer's application pulls, instead of registering a listener.
+    pub fn on_consumer(&mut self, pulls: bool, now_ms: i64) {
+        self.pulled_until_ms =
+            if pulls { Some(i64::MAX) } else { self.pulled_until_ms.map(|ms| ms.min(now_ms)) };
     }
 
     fn add_filter(&mut self, filter: &Filter, now_ms: i64) {

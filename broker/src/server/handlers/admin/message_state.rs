@@ -116,6 +116,7 @@ fn delivery(broker: &Broker, group: &str, queue: &Queue, record: &Record<'_>) ->
         retry::original_topic(record, group)
     };
     let clients = broker.clients.subscribers(group, topic);
+    let pulled_until_ms = subscription.history.as_ref().and_then(|history| history.pulled_until_ms);
     Delivery {
         committed,
         clients,
@@ -124,6 +125,7 @@ fn delivery(broker: &Broker, group: &str, queue: &Queue, record: &Record<'_>) ->
         // Even in POP mode, they pull the group's own retry topic.
         has_remoting_consumers: broker.clients.message_model(group).is_some()
             || broker.offsets.has_any(group, &retry_topic(group)),
+        is_pulled_by_application: popped_to.is_none() && pulled_until_ms >= Some(record.store_timestamp),
         is_lite: broker.groups.get(group).is_some_and(|config| config.lite_parent() == Some(topic)),
         is_passed,
         is_in_flight: !is_passed && (popped.is_some() || is_pulled),
