@@ -37,6 +37,7 @@ mod upgrade;
 mod websocket;
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
 use daemon::tasks::Tasks;
 use frontend::budget::Budget;
@@ -55,6 +56,8 @@ pub struct Mqtt {
     queued: Arc<Budget>,
     max_queued: usize,
     max_queued_per_subscriber: usize,
+    /// Counts the reads in which a master has asked for the positions of sessions.
+    position_requests: AtomicU64,
 }
 
 impl Mqtt {
@@ -70,6 +73,7 @@ impl Mqtt {
             queued: bytes.child("half of maxBufferedBytes", max_queued),
             max_queued,
             max_queued_per_subscriber: config.mqtt_max_queued_bytes,
+            position_requests: AtomicU64::new(0),
         })
     }
 

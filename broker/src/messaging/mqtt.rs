@@ -58,6 +58,8 @@ pub struct Mqtt {
     /// The last result of [`remote_sessions`].
     remote_unread: Mutex<Unread>,
     lists: read::Lists,
+    /// Until when a move of keys waits for the stored positions of sessions.
+    awaits_positions_until: Mutex<Option<Instant>>,
     wills: AtomicU64,
     expired_leases: AtomicU64,
 }
@@ -101,6 +103,12 @@ impl Mqtt {
     /// Returns what the sessions that another broker group stores have yet to read in this one.
     pub fn remote_unread(&self) -> Unread {
         self.remote_unread.lock().clone()
+    }
+
+    /// Asks the gateways that read within this time to store the positions of their sessions.
+    pub fn await_positions(&self, time: Duration) {
+        let mut until = self.awaits_positions_until.lock();
+        *until = until.max(Some(Instant::now() + time));
     }
 
     /// Returns the first physical offset that a session in this broker group's journal will read here, and that session.

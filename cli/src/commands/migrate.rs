@@ -193,7 +193,7 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
 }
 
 async fn move_ordered(runner: &mut Runner, from: Side) -> anyhow::Result<()> {
-    let mut early_sends = EarlySends::new(from.other());
+    let mut early_sends = EarlySends::default();
     let decide = |snapshot: &Snapshot, options: &StageOptions| {
         early_sends.on_step(snapshot, options, moves::decide(snapshot, options, from))
     };
@@ -246,6 +246,7 @@ impl Arguments {
             accepted: set(&self.accept),
             abandoned: set(&self.abandon),
             route_time: self.route_time,
+            partly_routed: Default::default(),
         })
     }
 }

@@ -143,10 +143,6 @@ fn a_queue_list_is_stored_used_shown_and_dropped(shop: &Shop) {
     ];
     assert_eq!(Vec::from_iter(shown.lines().take(2)), expected);
 
-    shop.warnings("topic create ledger --permission Read");
-    shop.assert_fails("produce ledger --body 1 --property __SHARDINGKEY=k", 1, "after 1 attempts");
-    shop.warnings("topic create ledger --permission ReadWrite");
-
     let spread = shop.json("topic spread ledger").remove(0);
     assert_eq!(spread["result"], "unchanged");
     let request = spread["request"].clone();
@@ -154,6 +150,12 @@ fn a_queue_list_is_stored_used_shown_and_dropped(shop: &Shop) {
     assert!(
         shop.json("topic describe ledger").iter().all(|row| row["attributes"]["queue.spread"] == request)
     );
+
+    // After the spread, because the planner may prepare a move while only one broker group has the new permission.
+    shop.warnings("topic create ledger --permission Read");
+    shop.assert_fails("produce ledger --body 1 --property __SHARDINGKEY=k", 1, "after 1 attempts");
+    shop.warnings("topic create ledger --permission ReadWrite");
+
     let note = shop.warnings("topic create ledger --queues 3");
     assert!(note.contains("takes effect when the operator or gantry up has moved the keys"), "{note}");
 

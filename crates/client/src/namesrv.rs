@@ -7,14 +7,14 @@ use protocol::bodies::cluster_info::ClusterInfo;
 use protocol::bodies::kv_history::{EncodedHistory, History};
 use protocol::bodies::kv_table::KvTable;
 use protocol::bodies::register_broker::{RegisterBrokerBody, body_crc32};
-use protocol::bodies::route::TopicRouteData;
+use protocol::bodies::route::{QueueData, TopicRouteData};
 use protocol::bodies::topic_list::TopicList;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
 use protocol::reasons::Rejection;
 use protocol::requests::{
     BrokerIdentity, DeleteTopicInNamesrv, GetRouteInfo, KvConfigKey, KvConfigReply, NoFields, PutKvConfig,
-    RegisterBroker, RegisterBrokerReply, SyncKvConfig,
+    RegisterBroker, RegisterBrokerReply, SyncKvConfig, TopicName,
 };
 use remoting::Client;
 use tokio::time::Instant;
@@ -168,6 +168,14 @@ pub async fn cluster_info(client: &Client) -> Result<ClusterInfo, RequestError> 
 /// Returns the names of all topics, system topics included.
 pub async fn topic_list(client: &Client) -> Result<TopicList, RequestError> {
     body(client, RequestCode::GET_ALL_TOPIC_LIST_FROM_NAMESERVER, &NoFields).await
+}
+
+/// Replaces the queues of several broker groups in a topic's route in one step. Before RocketMQ 5.1.4, a name server
+/// rejects or ignores that.
+pub async fn register_topic(client: &Client, topic: &str, queues: &[QueueData]) -> Result<(), RequestError> {
+    let route = TopicRouteData { queue_datas: queues.to_vec(), ..TopicRouteData::default() };
+    let call = Call { client, code: RequestCode::REGISTER_TOPIC_IN_NAMESRV, timeout: TIMEOUT };
+    call.send_checked(&TopicName { topic: topic.into() }, &route.encode()).await.map(drop)
 }
 
 /// Deletes a topic's route, in one cluster or in all.

@@ -250,10 +250,10 @@ impl MasterState {
     ) -> Result<(), QueryError> {
         let topics: Vec<&String> = backlogs.keys().collect();
         let unread = oldest_unread((&self.name, &self.client), masters, &topics).await?;
-        for (topic, oldest_ms) in unread {
+        for (topic, first) in unread {
             let queues = survey::queues(&self.client, &topic).await?.into_iter();
             let passed = queues
-                .filter(|(_, at)| at.last_update_timestamp < oldest_ms)
+                .filter(|(_, at)| at.last_update_timestamp < first.stored_ms)
                 .map(|(id, at)| (id, at.max_offset));
             backlogs
                 .entry(topic)

@@ -7,11 +7,13 @@
 
 pub mod names;
 mod queries;
+mod read_fields;
 mod state;
 mod truncations;
 mod write;
 
 pub use queries::*;
+pub use read_fields::*;
 pub use state::*;
 pub use truncations::*;
 pub use write::*;

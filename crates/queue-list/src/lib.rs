@@ -16,7 +16,7 @@ mod state;
 
 use std::collections::BTreeMap;
 
-pub use list::{MAX_LIST_LENGTH, QueueList, Run};
+pub use list::{MAX_GO_ENTRIES, MAX_LIST_LENGTH, QueueList, Run};
 pub use state::{Layout, LayoutState, Phase, has_list, is_state_attribute, only_stores_list};
 
 /// The attributes of a topic.

@@ -9,6 +9,9 @@ use crate::ParseError;
 
 /// The maximum number of positions in a list.
 pub const MAX_LIST_LENGTH: usize = 1 << 20;
+/// The most entries of a route whose order `rocketmq-client-go` keeps. Each run is one, and so is each other broker group
+/// that has the topic.
+pub const MAX_GO_ENTRIES: usize = 56;
 
 /// The first queues of one broker group: an entry of `orderTopicConf`, which cannot start at another queue than 0.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

@@ -5,6 +5,7 @@ use std::convert::Infallible;
 use std::io;
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use daemon::tls::Socket;
@@ -72,6 +73,8 @@ pub struct Connection<'a> {
     throttle: Throttle,
     last_activity: Instant,
     positions_recorded_at: Instant,
+    /// The gateway's count of requests for positions, at that time.
+    position_requests: u64,
 }
 
 enum End {
@@ -115,6 +118,7 @@ impl<'a> Connection<'a> {
             throttle: session.throttle.clone(),
             last_activity: Instant::now(),
             positions_recorded_at: Instant::now(),
+            position_requests: session.mqtt.position_requests.load(Relaxed),
         }
     }
 
@@ -464,7 +468,11 @@ impl<'a> Connection<'a> {
             self.subscriptions.rewind();
         }
         self.deliveries.backlog.retry_postponed();
-        if now >= self.positions_recorded_at + POSITION_INTERVAL {
+        let position_requests = self.session.mqtt.position_requests.load(Relaxed);
+        if now >= self.positions_recorded_at + POSITION_INTERVAL
+            || position_requests != self.position_requests
+        {
+            self.position_requests = position_requests;
             self.positions_recorded_at = now;
             self.deliveries.record_positions();
         }

@@ -2,6 +2,7 @@
 
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use daemon::tasks::Tasks;
@@ -13,7 +14,7 @@ use futures::future::join_all;
 use parking_lot::Mutex;
 use protocol::binary::Binary;
 use protocol::codes::RequestCode;
-use protocol::mqtt::{Positions, Read, ReadFrom, ReadResult, Truncations};
+use protocol::mqtt::{Positions, Read, ReadFields, ReadFrom, ReadResult, Truncations};
 use tokio::sync::Notify;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout};
@@ -118,6 +119,9 @@ async fn read_log(
         .ok_or_else(|| ResponseError::internal("the field truncations is malformed"))?;
     if field.is_some() {
         mqtt.hub.lock().apply_truncations(broker, &truncations);
+    }
+    if response.field(ReadFields::AWAITS_POSITIONS).is_some() {
+        mqtt.position_requests.fetch_add(1, Relaxed);
     }
     Ok((home::decode(&response.body)?, truncations))
 }

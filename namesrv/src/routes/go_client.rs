@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::bodies::route::{BrokerData, MASTER_ID, QueueData, TopicRouteData};
 use protocol::bodies::topic_config::perm;
-use queue_list::QueueList;
+use queue_list::{MAX_GO_ENTRIES, QueueList};
 
 use super::ServedList;
 use super::queue_lists::is_writable;
@@ -40,9 +40,7 @@ const PADDINGS: [Padding; 2] = [
     },
 ];
 
-/// With more broker groups, a producer's order before the topic had a list depended on its Go release. Only a route with
-/// the same number of entries keeps that order.
-const MAX_PADDED_SEGMENTS: usize = 12;
+const _: () = assert!(PADDINGS[1].stable.len() == MAX_GO_ENTRIES);
 
 /// Broker 0 of a group that is down. It has no port, so connecting fails without a lookup or a packet.
 const NO_ADDRESS: &str = "broker-group-is-down";
@@ -74,7 +72,7 @@ fn entries(route: &TopicRouteData, list: &QueueList) -> Vec<QueueData> {
 
 fn padded(entries: Vec<QueueData>, ServedList { revision, list }: &ServedList) -> Vec<QueueData> {
     let order_matters = list.runs().min() != list.runs().max();
-    if !order_matters || list.segments().len() > MAX_PADDED_SEGMENTS {
+    if !order_matters {
         return entries;
     }
     let Some(padding) = PADDINGS.iter().find(|it| entries.len() <= it.stable.len()) else { return entries };

@@ -1,5 +1,8 @@
 //! Tests how `gantry up` scales a cluster with ordered and placed topics, at the level of routes and single sends.
 
+use std::io::{Read, Write};
+use std::net::TcpStream;
+
 use protocol::bodies::route::TopicRouteData;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
@@ -10,9 +13,11 @@ use tests::cli::Cli;
 use tests::cluster::Cluster;
 use tests::connection::{Connection, Response};
 use tests::consumer::commit;
+use tests::gateway::Gateway;
 use tests::ledger::{pull, send};
 use tests::pending_messages::{physical, put};
 
+use super::drains::mqtt;
 use super::messages::ClusterCli;
 
 const TOPIC: &str = "orders";
@@ -409,6 +414,45 @@ fn a_move_waits_for_the_delayed_messages_of_its_keys() {
     cluster.edit(&with_topic(1, "ordered: true"));
     until_printed(&cluster, "its delayed messages must become due");
     assert_eq!(list(&cluster), "g0:4;g1:4");
+}
+
+/// Returns a cluster with an ordered topic, and a persistent MQTT session whose filter matches none of its messages. So no
+/// delivery stores the session's position.
+fn with_mqtt_session() -> (Cluster, Gateway, TcpStream) {
+    let cluster = Cluster::from_manifest(&with_topic(2, "ordered: true"));
+    until_listed(&cluster, "g0:4;g1:4");
+    let gateway = Gateway::start(&cluster.name_server(0), &[("mqttHomeGroup", "mq-broker-0")]);
+
+    let mut device = TcpStream::connect(("127.0.0.1", gateway.mqtt)).unwrap();
+    device.set_read_timeout(Some(tests::connection::timeout())).unwrap();
+    assert_eq!(mqtt(&mut device, b"\x10\x0d\0\x04MQTT\x04\0\0\0\0\x01d").0, 0x20);
+    assert_eq!(mqtt(&mut device, b"\x82\x0d\0\x01\0\x08orders/x\x01"), (0x90, vec![0, 1, 1]));
+    (cluster, gateway, device)
+}
+
+fn scale_in_after_a_message(cluster: &mut Cluster) {
+    assert_eq!(send_to(cluster, 1, 0), ResponseCode::SUCCESS);
+    commit(&mut master(cluster, 1), "billing", TOPIC, 0, 1).unwrap();
+    cluster.edit(&with_topic(1, "ordered: true"));
+}
+
+#[test]
+fn a_move_waits_for_an_mqtt_session_that_has_just_disconnected() {
+    let (mut cluster, _gateway, mut device) = with_mqtt_session();
+    device.write_all(b"\xe0\0").and_then(|()| device.read_to_end(&mut Vec::new())).unwrap();
+
+    scale_in_after_a_message(&mut cluster);
+    until_printed(&cluster, "did not catch up within 10s: MQTT sessions");
+    assert_eq!(list(&cluster), "g0:4;g1:4");
+}
+
+#[test]
+fn a_connected_mqtt_session_reports_its_position_within_the_pause_of_a_move() {
+    let (mut cluster, _gateway, _device) = with_mqtt_session();
+
+    scale_in_after_a_message(&mut cluster);
+    until_listed(&cluster, "g0:4;g0:4");
+    assert!(!cluster.printed().iter().any(|line| line.contains("did not catch up")));
 }
 
 #[test]

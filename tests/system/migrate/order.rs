@@ -125,7 +125,7 @@ fn an_ordered_topic_on_both_clusters_stops_the_drain_until_it_has_moved() {
 }
 
 #[test]
-fn a_move_back_reports_a_producer_that_was_not_paused() {
+fn a_move_back_gives_a_producer_that_was_not_paused_all_queues_at_once() {
     let pair = Pair::start();
     pair.create_topic("orders", 2, &[pair.old.broker(0), pair.old.broker(1)]);
     pair.run("join --ordered orders");
@@ -134,9 +134,9 @@ fn a_move_back_reports_a_producer_that_was_not_paused() {
     // The producer repeats its send until the first old group is writable.
     let printed = thread::scope(|scope| {
         scope.spawn(|| send(&pair.old.broker(0), "orders", 1));
-        pair.fail("drain --undo --ordered orders --route-time 5s")
+        pair.run("drain --undo --ordered orders --route-time 5s")
     });
 
-    assert!(printed.contains("had the complete route: 1 of topic orders"), "{printed}");
+    assert!(printed.contains("add all queues to the route of orders"), "{printed}");
     pair.assert_write_queues("orders", &[("old-broker-0", 2), ("old-broker-1", 2)]);
 }

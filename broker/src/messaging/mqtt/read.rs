@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use protocol::binary::Binary;
 use protocol::bodies::topic_config::perm;
 use protocol::mqtt::names::PUBLISHED_TOPICS;
-use protocol::mqtt::{Read, ReadFrom, ReadResult};
+use protocol::mqtt::{Read, ReadFields, ReadFrom, ReadResult};
 use remoting::transfers::Allowance;
 use store::{Entry, Queue, ReadError, Store};
 
@@ -318,7 +318,10 @@ impl LongPoll for Poll {
 }
 
 fn respond(context: &MqttContext, result: &ReadResult) -> HandlerResult {
-    HandlerResult::fields_and_bytes(context.mqtt.truncations.get(), result.to_bytes())
+    let awaits_positions =
+        context.mqtt.awaits_positions_until.lock().is_some_and(|until| Instant::now() < until);
+    let fields = ReadFields { truncations: context.mqtt.truncations.get(), awaits_positions };
+    HandlerResult::fields_and_bytes(fields, result.to_bytes())
 }
 
 /// Returns the offset up to which the records are complete, and the records from `from` up to it.

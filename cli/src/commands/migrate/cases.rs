@@ -574,26 +574,26 @@ fn a_move_fails_if_a_producer_may_have_used_part_of_the_route() {
         fixture.with(|w| w.snapshot.name_servers[0].routes.get_mut("T").unwrap().queue_datas.push(queues))
     };
     let back = |perm| route(moving(perm, 4).write_queues(New, 32).second_group(Old, perm), "old2", perm);
-    let forward = |first, second| {
-        route(moving(4, first).write_queues(Old, 32).second_group(New, second), "new2", second)
-    };
+    let move_back = |snapshot: &Snapshot, options: &StageOptions| moves::decide(snapshot, options, New);
+    let accepted = back(4).with(|w| w.options.accepted.insert("g".into()));
+    expect(move_back, [(accepted, "quiet 60s, …add all queues to the route of T, old:1 T=6")]);
 
-    let failure = "60s, refuse…2 of topic T";
     let cases = [
-        (Old, back(4), back(6), 2, failure),
-        (Old, back(4), back(6), 0, "60s, done…"),
-        (Old, moving(4, 4), moving(6, 4), 2, "60s, done…"),
+        (back(4), true, 2, "60s, refuse…2 of topic T"),
+        (back(4), true, 0, "60s, done…"),
+        (back(4), false, 2, "60s, done…"),
         // The command is repeated after the producers have resumed.
-        (Old, back(6), back(6), 2, "60s, done…"),
-        (New, forward(4, 4), forward(6, 6), 2, "60s, done…"),
-        (New, forward(6, 4), forward(6, 6), 2, failure),
+        (back(6), true, 2, "60s, done…"),
     ];
-    for (target, first, mut last, arrived, expected) in cases {
-        last.backlog(target).ends.insert(("T".into(), 1), arrived);
+    for (first, is_partly_routed, arrived, expected) in cases {
+        let mut last = back(6);
+        last.backlog(Old).ends.insert(("T".into(), 1), arrived);
+        last.options.partly_routed.extend(is_partly_routed.then(|| "T".to_owned()));
+
         let decide = |snapshot: &Snapshot, options: &StageOptions| {
-            let mut early_sends = EarlySends::new(target);
+            let mut early_sends = EarlySends::default();
             early_sends.on_step(&first.snapshot, options, Step::Wait(String::new()));
-            early_sends.on_step(snapshot, options, moves::decide(snapshot, options, target.other()))
+            early_sends.on_step(snapshot, options, move_back(snapshot, options))
         };
         expect(decide, [(last, expected)]);
     }
@@ -659,7 +659,7 @@ fn an_ordered_topic_is_never_writable_on_both_sides() {
             (at(6, 6).unread(New), "quiet 5s, new:1 T=4"),
             // The command was interrupted after it had closed one of two groups.
             (at(6, 4).write_queues(New, 32).second_group(Old, 4), "quiet 5s, old:1 T=4"),
-            (at(4, 4).stale(at(6, 4)), "wait…still routes producers"),
+            (at(4, 4).stale(at(6, 4)), "60s, old:1 T=4"),
             (at(4, 4).unread(Old), "quiet 60s, wait old holds 2…"),
             (at(4, 4).broadcasting(&[("old", 4), ("new", 0)]), "quiet 60s, wait broadcasting…"),
             (

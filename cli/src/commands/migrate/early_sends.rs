@@ -1,53 +1,44 @@
-//! Detects producers that were not paused during a move, and may have fetched a route with only some of the queues. Java
-//! brokers accept sends as soon as their own group is writable. The new brokers reject them, but not for as long as an
-//! interrupted move can leave them partly writable. No I/O.
+//! Detects producers that were not paused during a move back, and may have fetched a route with only some of the queues.
+//! That takes an old name server that cannot add them all at once. No I/O.
 
 use std::collections::BTreeMap;
 
-use super::queues;
 use super::snapshot::{Group, Side, Snapshot, StageOptions};
 use super::step::{Step, abbreviate_list};
 
 /// Watches the polls of one `drain --ordered`.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct EarlySends {
-    target: Side,
-    /// By topic, how many messages the target had stored before the sends that are at risk.
+    /// By topic, how many messages the old brokers had stored before the sends that are at risk.
     stored_before: BTreeMap<String, i64>,
 }
 
 impl EarlySends {
-    pub fn new(target: Side) -> EarlySends {
-        EarlySends { target, stored_before: BTreeMap::new() }
-    }
-
     /// Returns the step, with a failure instead of its success if a message has arrived before the end of the move.
     pub fn on_step(&mut self, snapshot: &Snapshot, options: &StageOptions, step: Step) -> Step {
-        for topic in options.ordered.iter().filter(|topic| snapshot.has_closed_queues(self.target, topic)) {
-            let stored = count_stored(snapshot.side(self.target), topic);
-            if snapshot.accepts_writes(self.target, topic) {
+        for topic in options.ordered.iter().filter(|topic| snapshot.has_closed_queues(Side::Old, topic)) {
+            let stored = count_stored(&snapshot.old, topic);
+            if snapshot.accepts_writes(Side::Old, topic) {
                 self.stored_before.entry(topic.clone()).or_insert(stored);
-            } else if self.target == Side::Old {
+            } else {
                 self.stored_before.insert(topic.clone(), stored);
             }
         }
 
         match step {
             Step::After(condition, then) if matches!(*then, Step::Done(_)) => {
-                let failure = self.describe(snapshot).map(|why| Box::new(Step::Fail(why)));
+                let failure = self.describe(snapshot, options).map(|why| Box::new(Step::Fail(why)));
                 Step::After(condition, failure.unwrap_or(then))
             }
             other => other,
         }
     }
 
-    fn describe(&self, snapshot: &Snapshot) -> Option<String> {
-        let groups = snapshot.side(self.target);
+    fn describe(&self, snapshot: &Snapshot, options: &StageOptions) -> Option<String> {
         let mut early = Vec::new();
         for (topic, before) in &self.stored_before {
-            let arrived = count_stored(groups, topic) - before;
-            // The queues of one broker group enter the route together.
-            if arrived > 0 && queues::used_groups(&queues::declared(groups, topic)) > 1 {
+            let arrived = count_stored(&snapshot.old, topic) - before;
+            if arrived > 0 && options.partly_routed.contains(topic) {
                 early.push(format!("{arrived} of topic {topic}"));
             }
         }

@@ -8,12 +8,13 @@ use std::time::Duration;
 use client::topic_settings::list_state;
 use members::backlog::Unread;
 use protocol::bodies::queue_layout::SetQueueLayout;
+use protocol::bodies::route::QueueData;
 use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::names::HALF_TOPIC;
 use queue_list::declared::{self, ORDERED};
 use queue_list::{Layout, LayoutState, Phase};
 
-use super::snapshot::{Group, Side, Snapshot, StageOptions, topics_of};
+use super::snapshot::{Group, NameServer, Side, Snapshot, StageOptions, topics_of};
 use super::step::{Action, Change, Condition, Step, abbreviate_list};
 use super::{acl, copy, discovery, drain, ordered, preconditions, queues, remember};
 
@@ -166,10 +167,14 @@ impl<'a> Move<'a> {
             )));
         }
         if let Some(route) = snapshot.writable_route(from, is_closed) {
-            return Some(Step::Wait(route));
+            // An interrupted move back can leave a route that the broker corrects only when its topic changes.
+            let copies = closed.iter().flat_map(|topic| self.copies(from, topic));
+            let again = copies.map(|(group, copy)| Change::permission(copy, copy.perm).on(from, group));
+            return Some(Step::after(options.route_time, &route, Step::Apply(again.collect())));
         }
 
-        let mut actions = Vec::from_iter(closed.iter().flat_map(|topic| self.hold_sends(topic)));
+        let protect = |topic| if to == Side::New { self.hold_sends(topic) } else { self.open_route(topic) };
+        let mut actions = Vec::from_iter(closed.iter().copied().flat_map(protect));
         actions.extend(copy::set_writable(snapshot, to, true, |_, topic| is_closed(topic)));
 
         // A move back that is withdrawn has removed the list, and the new one may give keys other queues.
@@ -271,19 +276,44 @@ impl<'a> Move<'a> {
         let names = self.snapshot.new.iter().map(|group| group.name.clone());
         let first =
             Layout::first(BTreeMap::from_iter(names.zip(queues::declared(&self.snapshot.new, topic))));
-        let Some(first) = first.filter(|_| self.to == Side::New) else { return Vec::new() };
+        let Some(first) = first else { return Vec::new() };
 
         let mut actions = Vec::new();
         for (group, copy) in self.copies(Side::New, topic) {
             let phase = Phase::Settling { since: None };
             let state = match list_state(copy) {
-                Some(LayoutState { phase: Phase::Settling { .. }, .. }) => continue,
+                Some(state) if state.phase == phase => continue,
                 Some(state) => LayoutState { phase, ..state },
                 None => LayoutState { group: group.name.clone(), current: first.clone(), phase },
             };
             actions.push(set_list(copy, Some(state)).on(Side::New, group));
         }
         actions
+    }
+
+    /// Returns the actions that put all old queues of a topic into its routes before the first becomes writable. Java brokers
+    /// accept any send, so a producer that is not paused must never get a part of them.
+    fn open_route(&self, topic: &str) -> Vec<Action> {
+        let used = self.copies(Side::Old, topic).filter(|(_, copy)| copy.write_queue_nums > 0);
+        let queues = Vec::from_iter(used.map(|(group, copy)| QueueData {
+            broker_name: group.name.clone(),
+            perm: copy.perm | perm::WRITE,
+            read_queue_nums: copy.read_queue_nums,
+            topic_sys_flag: copy.topic_sys_flag,
+            write_queue_nums: copy.write_queue_nums,
+        }));
+        // The queues of one broker group enter the route together.
+        if queues.len() < 2 {
+            return Vec::new();
+        }
+
+        let change = Change::Route { topic: topic.to_owned(), queues };
+        let at = |server: &NameServer| Action {
+            side: Side::Old,
+            address: server.address.clone(),
+            change: change.clone(),
+        };
+        self.snapshot.name_servers.iter().map(at).collect()
     }
 
     /// Returns the actions that remove the fixed queue lists of a closed side. Gantry's name servers would route producers

@@ -45,7 +45,7 @@ pub fn total(counts: &Counts) -> u32 {
 }
 
 /// Returns how many broker groups have queues.
-pub fn used_groups(counts: &Counts) -> usize {
+fn used_groups(counts: &Counts) -> usize {
     counts.iter().filter(|queues| **queues > 0).count()
 }
 

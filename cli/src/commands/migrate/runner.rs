@@ -5,8 +5,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use client::broker::{self, Queue};
-use client::{RequestError, queue_layouts, users};
+use client::{RequestError, namesrv, queue_layouts, users};
 use manifest::units::format_duration;
+use protocol::bodies::route::QueueData;
 
 use super::declare::Manifest;
 use super::observe::Observer;
@@ -115,10 +116,23 @@ impl Runner {
 
     /// Sends the requests and returns a summary of them. A request without a response is decided again after the next
     /// poll.
-    async fn apply(&self, actions: &[Action]) -> anyhow::Result<String> {
+    async fn apply(&mut self, actions: &[Action]) -> anyhow::Result<String> {
         let mut done: BTreeMap<(&str, &str), BTreeSet<&str>> = BTreeMap::new();
         for action in actions {
             let (kind, name) = action.change.subject();
+            if let Change::Route { topic, queues } = &action.change {
+                // A name server of RocketMQ 4 does not respond, and each timeout would prolong the pause.
+                let is_whole = self.options.partly_routed.is_empty()
+                    && self.send(action).await.is_ok()
+                    && self.has_queues(action, topic, queues).await;
+                if is_whole {
+                    done.entry((action.side.as_str(), kind)).or_default().insert(name);
+                } else {
+                    self.options.partly_routed.insert(topic.clone());
+                }
+                continue;
+            }
+
             match self.send(action).await {
                 Ok(()) => _ = done.entry((action.side.as_str(), kind)).or_default().insert(name),
                 Err(RequestError::Call(error)) => return Ok(format!("waiting: {kind} {name}: {error}")),
@@ -133,6 +147,13 @@ impl Runner {
             .iter()
             .map(|((side, kind), names)| format!("{side} brokers: {kind} {}", abbreviate_list(names)));
         Ok(output::joined(lines))
+    }
+
+    /// Returns whether the name server of an action responds, and has these queues in a topic's route.
+    async fn has_queues(&self, action: &Action, topic: &str, queues: &[QueueData]) -> bool {
+        let connections = self.observer.connections(action.side);
+        let route = async { namesrv::topic_route(&connections.to(&action.address).await?, topic).await };
+        route.await.is_ok_and(|route| queues.iter().all(|wanted| route.queue_datas.contains(wanted)))
     }
 
     async fn send(&self, action: &Action) -> Result<(), RequestError> {
@@ -150,6 +171,7 @@ impl Runner {
             // Unlike an added entry, a replaced ACL may name topics that cannot exist, as Java brokers allow.
             Change::Acl(acl) => users::set_acl(client, acl, broker::TIMEOUT).await,
             Change::List(request) => queue_layouts::set(client, request).await,
+            Change::Route { topic, queues } => namesrv::register_topic(client, topic, queues).await,
             Change::MakeReadOnly => broker::set_config(client, PERMISSION, "4").await,
         }
     }

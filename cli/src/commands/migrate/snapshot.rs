@@ -58,6 +58,8 @@ pub struct StageOptions {
     pub abandoned: BTreeSet<String>,
     /// Time that clients need to fetch a new route and rebalance.
     pub route_time: Duration,
+    /// The topics whose queues an old name server has not taken all at once during this command.
+    pub partly_routed: BTreeSet<String>,
 }
 
 impl StageOptions {

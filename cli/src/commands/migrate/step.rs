@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use protocol::bodies::acl::{AclInfo, UserInfo};
 use protocol::bodies::assignment::SetMessageRequestMode;
 use protocol::bodies::queue_layout::SetQueueLayout;
+use protocol::bodies::route::QueueData;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::names::RETRY_PREFIX;
@@ -40,7 +41,7 @@ pub struct Condition {
     pub ends: Vec<BTreeMap<(String, i32), i64>>,
 }
 
-/// One idempotent request to one broker.
+/// One idempotent request to one server.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Action {
     pub side: Side,
@@ -68,6 +69,11 @@ pub enum Change {
     },
     /// Sets or removes the fixed queue list of a topic.
     List(SetQueueLayout),
+    /// Gives a topic's route all these queues at once, if the name server can.
+    Route {
+        topic: String,
+        queues: Vec<QueueData>,
+    },
     /// Makes a whole broker read-only.
     MakeReadOnly,
 }
@@ -145,6 +151,7 @@ impl Change {
                 ("remove the fixed queue list of", &request.topic)
             }
             Change::List(request) => ("set the fixed queue list of", &request.topic),
+            Change::Route { topic, .. } => ("add all queues to the route of", topic),
             Change::MakeReadOnly => ("set brokerPermission", "4"),
         }
     }
@@ -152,7 +159,11 @@ impl Change {
     fn affects_routes(&self) -> bool {
         match self {
             Change::Topic(topic) => !topic.topic_name.starts_with(RETRY_PREFIX),
-            Change::Queues(_) | Change::Permission(_) | Change::List(_) | Change::MakeReadOnly => true,
+            Change::Queues(_)
+            | Change::Permission(_)
+            | Change::List(_)
+            | Change::Route { .. }
+            | Change::MakeReadOnly => true,
             Change::Group(_) | Change::Mode(_) | Change::Offset { .. } | Change::User(_) | Change::Acl(_) => {
                 false
             }

@@ -63,21 +63,31 @@ pub(crate) async fn add_readers(
     Ok(())
 }
 
-/// Returns, for each of `topics`, the store time of the oldest message on the broker group `name` that a persistent session
-/// has yet to read. The home group is among `masters`.
+/// Where the oldest message of a topic is that a persistent session has yet to read. The default precedes all others.
+#[derive(Default)]
+pub(crate) struct FirstUnread {
+    pub(crate) stored_ms: i64,
+    pub(crate) physical: i64,
+}
+
+/// Returns those of `topics` that a persistent session has yet to read on the broker group `name`. The home group is among
+/// `masters`.
 pub(crate) async fn oldest_unread(
     (name, master): (&str, &Client),
     masters: &[Client],
     topics: &[&String],
-) -> Result<Vec<(String, i64)>, QueryError> {
+) -> Result<Vec<(String, FirstUnread)>, QueryError> {
     let mut oldest = Vec::new();
     for (topic, from) in backlog(name, master, masters).await? {
         if topics.contains(&&topic) {
             let records = unread(master, &topic, from).await?;
             // A message that cannot be decoded counts as the oldest.
-            let first_ms =
-                each_record(&records, "").next().map(|first| first.map_or(0, |first| first.store_timestamp));
-            oldest.extend(first_ms.map(|first_ms| (topic, first_ms)));
+            let first = each_record(&records, "").next().map(|first| {
+                first
+                    .map(|it| FirstUnread { stored_ms: it.store_timestamp, physical: it.log_offset })
+                    .unwrap_or_default()
+            });
+            oldest.extend(first.map(|first| (topic, first)));
         }
     }
     Ok(oldest)

@@ -18,13 +18,13 @@ use crate::drain::{self, QueryError, broadcasts, late_readers, mqtt, try_join_li
 const PAUSE_LEASE_MS: u64 = 4_000;
 /// A reader is nearly current if it has consumed all older messages. Clients commit every 5 seconds.
 const MAX_LAG_MS: i64 = 7_000;
-/// Connected MQTT sessions store their position once a minute.
+/// Connected MQTT sessions store their position once a minute, and every few seconds while queues pause.
 const MAX_MQTT_LAG_MS: i64 = 120_000;
 
 /// The maximum number of open transactions of a master that are searched. No key moves while it has more.
 const MAX_TRANSACTIONS: usize = 16_384;
 
-/// Messages that have yet to be appended to a closing queue.
+/// Messages that are not counted: those of MQTT sessions, and those that have yet to be appended to a closing queue.
 const PENDING: Reader = Reader { unread: 1, is_connected: true, consumed: 0 };
 
 /// The queues that keys leave, by index of the broker group and by topic.
@@ -45,9 +45,9 @@ pub(crate) struct Source {
     snapshot: Snapshot,
     /// The topics of the transactions that were open when the pause began and still are, by physical offset.
     transactions: Option<BTreeMap<i64, String>>,
-    /// The closing queues of each topic, as they were when its last transaction had ended. Later messages are timers or
-    /// come from MQTT, and have no order with those of producers.
-    targets: BTreeMap<String, Topic>,
+    /// The closing queues of each topic and the log's end, as they were when its last transaction had ended. Later messages
+    /// are timers or come from MQTT, and have no order with those of producers.
+    targets: BTreeMap<String, (Topic, i64)>,
 }
 
 /// The state of one topic's closing queues on one master.
@@ -174,6 +174,8 @@ impl Source {
                 .retain(|offset, _| open.contains_key(offset));
         }
         let snapshot = self.refreshed().await?;
+        let log_end = replica::log_bounds(&self.client).await?.end.cast_signed();
+        let unread_mqtt = self.unread_mqtt().await?;
 
         let mut backlogs = BTreeMap::new();
         for (name, topic) in &snapshot.topics {
@@ -182,9 +184,15 @@ impl Source {
             } else if snapshot.with_delayed_keys.contains(name) {
                 Backlog { ends: BTreeMap::new(), readers: [(ReaderId::DelayedMessages, PENDING)].into() }
             } else {
-                let target = self.targets.entry(name.clone()).or_insert_with(|| topic.clone());
+                let (target, end) =
+                    self.targets.entry(name.clone()).or_insert_with(|| (topic.clone(), log_end));
                 let ends = target.queues.iter().map(|(id, bounds)| (*id, bounds.max)).collect();
-                Backlog { ends, readers: snapshot.unread_by_reader(name, target) }
+
+                let mut readers = snapshot.unread_by_reader(name, target);
+                if unread_mqtt.iter().any(|(topic, first)| topic == name && first.physical < *end) {
+                    readers.insert(ReaderId::MqttSessions, PENDING);
+                }
+                Backlog { ends, readers }
             };
             backlogs.insert(name.clone(), backlog);
         }
@@ -217,16 +225,18 @@ impl Source {
             late.entry(topic.clone()).or_default().insert(ReaderId::DelayedMessages, PENDING);
         }
 
-        let topics = Vec::from_iter(self.queues.keys());
-        for (topic, oldest_ms) in
-            mqtt::oldest_unread((&self.name, &self.client), &self.masters, &topics).await?
-        {
-            if now_ms() - oldest_ms > MAX_MQTT_LAG_MS {
-                let sessions = Reader { unread: 1, is_connected: false, consumed: oldest_ms };
+        for (topic, first) in self.unread_mqtt().await? {
+            if now_ms() - first.stored_ms > MAX_MQTT_LAG_MS {
+                let sessions = Reader { unread: 1, is_connected: false, consumed: first.stored_ms };
                 late.entry(topic).or_default().insert(ReaderId::MqttSessions, sessions);
             }
         }
         Ok(late)
+    }
+
+    async fn unread_mqtt(&self) -> Result<Vec<(String, mqtt::FirstUnread)>, QueryError> {
+        let topics = Vec::from_iter(self.queues.keys());
+        mqtt::oldest_unread((&self.name, &self.client), &self.masters, &topics).await
     }
 
     async fn late_readers_of(

@@ -145,7 +145,13 @@ fn settle(topic: &Topic, current: &Layout) -> Result<ListChange, Wait> {
         if !topic.is_served(current) {
             return Err(Wait::NameServers);
         }
-        let Some(since) = started.max() else {
+
+        let since = started.max();
+        if let Some(index) = closed_among_open(topic, current) {
+            let restart = set_phase(Phase::Settling { since: None }, "its routes lack some of its queues");
+            return since.map(|_| restart).ok_or(Wait::Migration(index));
+        }
+        let Some(since) = since else {
             return Ok(set_phase(
                 Phase::Settling { since: Some(topic.input.now) },
                 "its routes have the new queue list",
@@ -159,6 +165,17 @@ fn settle(topic: &Topic, current: &Layout) -> Result<ListChange, Wait> {
         }
     }
     Ok(set_phase(Phase::Stable, "all producers have its new queue list"))
+}
+
+/// Returns a listed broker group on which the topic is read-only, if it is writable on another. An interrupted migration
+/// leaves a first list so, and Apache's name servers then give producers a part of the list.
+fn closed_among_open(topic: &Topic, current: &Layout) -> Option<u32> {
+    let listed =
+        topic.hosts.iter().filter(|host| current.is_first() && current.list.queues_on(host.list_name()) > 0);
+    let copies = listed.filter_map(|host| Some((host.index, host.copy?)));
+
+    let (open, closed): (Vec<_>, Vec<_>) = copies.partition(|(_, copy)| copy.is_writable);
+    closed.first().filter(|_| !open.is_empty()).map(|(index, _)| *index)
 }
 
 /// Finishes or withdraws a move that was interrupted after `sealed` had sealed it. Each observed seal is written again

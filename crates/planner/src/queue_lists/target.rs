@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use queue_list::declared::{REBUILD_PREFIX, SPREAD_ALWAYS};
-use queue_list::{Layout, QueueList};
+use queue_list::{Layout, MAX_GO_ENTRIES, QueueList};
 
 use super::topic::{Host, Topic};
 use crate::observed::GroupState;
@@ -28,7 +28,11 @@ pub(super) fn next(topic: &Topic, current: &Layout) -> Option<Layout> {
     let has_queues = declared.iter().any(|(_, queues)| *queues > 0);
 
     let list = if has_queues {
-        decide_list(topic, current, &declared)?
+        let list = decide_list(topic, current, &declared)?;
+        let needs_rebuild = list != current.list && !suits_go(topic, &list);
+        let rebuilt =
+            QueueList::of_groups(declared.iter().copied()).filter(|it| needs_rebuild && suits_go(topic, it));
+        rebuilt.unwrap_or(list)
     } else if topic.placement().is_none() && !active.is_empty() {
         // The topic was only on broker groups that are leaving.
         current.list.confined_to(&Vec::from_iter(active.iter().map(|host| host.list_name())))
@@ -81,6 +85,14 @@ fn decide_list(topic: &Topic, current: &Layout, declared: &[(&str, u32)]) -> Opt
         // An administrator has created the topic on one more broker group.
         QueueList::of_groups(declared.iter().copied())
     }
+}
+
+/// Returns whether Go producers would follow a list. Otherwise they could move any key, also one whose queue has not paused.
+fn suits_go(topic: &Topic, list: &QueueList) -> bool {
+    let unlisted = topic.hosts.iter().filter(|host| {
+        host.copy.is_some_and(|copy| copy.write_queues > 0) && list.queues_on(host.list_name()) == 0
+    });
+    list.runs().count() + unlisted.count() <= MAX_GO_ENTRIES
 }
 
 /// A request that follows a scale-out is meant to include the broker groups that are still joining.

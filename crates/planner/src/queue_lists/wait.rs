@@ -14,6 +14,8 @@ pub enum Wait {
     Master(u32),
     /// This broker group of the next list accepts no messages.
     Writable(u32),
+    /// A migration has made the topic writable on some broker groups, but not on this one.
+    Migration(u32),
     NameServers,
     Obstacle(Obstacle),
     /// Clients refresh their routes before the move.
@@ -36,14 +38,18 @@ impl Wait {
             Wait::Readers(readers) => readers
                 .iter()
                 .any(|late| late.offline_for.is_some() || late.reader == ReaderId::DelayedMessages),
-            wait => matches!(wait, Wait::Obstacle(_)),
+            wait => matches!(wait, Wait::Obstacle(_) | Wait::Migration(_)),
         }
     }
 
     /// Returns the value of `status.topics.moves[].phase`.
     pub(crate) fn phase(&self) -> &'static str {
         match self {
-            Wait::Master(_) | Wait::Writable(_) | Wait::NameServers | Wait::Obstacle(_) => "Delayed",
+            Wait::Master(_)
+            | Wait::Writable(_)
+            | Wait::Migration(_)
+            | Wait::NameServers
+            | Wait::Obstacle(_) => "Delayed",
             Wait::Routes { .. } => "Preparing",
             Wait::UnknownReaders | Wait::Readers(_) => "WaitingForConsumers",
             Wait::Producers { .. } => "Settling",
@@ -56,6 +62,10 @@ impl fmt::Display for Wait {
         match self {
             Wait::Master(index) => write!(out, "its queue list waits until the master of broker group {index} responds"),
             Wait::Writable(index) => write!(out, "its keys move when broker group {index} accepts messages"),
+            Wait::Migration(index) => write!(
+                out,
+                "its sends are rejected while it is read-only on broker group {index}; repeat gantry migrate drain --ordered"
+            ),
             Wait::NameServers => out.write_str("it waits until every name server responds and has its queue list"),
             Wait::Obstacle(Obstacle::UnreadableState) => out.write_str(
                 "the operator cannot read its queue list; upgrade the operator, or remove the list with gantry topic \

@@ -144,11 +144,13 @@ fn only_go_gets_a_broker_0_for_a_group_without_master_and_its_last_entry_is_the_
 }
 
 #[test]
-fn go_keeps_its_ordinary_route_for_one_group_and_for_more_than_twelve() {
+fn go_keeps_its_ordinary_route_only_for_one_group() {
     for count in [1, 13] {
         let names = Vec::from_iter((0..count).map(|index| format!("g{index:02}")));
         let layout = format!("1/{}:16", names.join(":16;"));
         let routes = table(&PLAIN, names.iter().map(|name| listed(name, &layout)));
-        assert_eq!(go_route(&routes).queue_datas, routes.route("T1", &PLAIN).unwrap().queue_datas);
+
+        let is_ordinary = go_route(&routes).queue_datas == routes.route("T1", &PLAIN).unwrap().queue_datas;
+        assert_eq!(is_ordinary, count == 1);
     }
 }

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::io;
+use std::time::Duration;
 
 use protocol::bodies::queue_layout::{OrderedTopics, PauseQueues, SetQueueLayout, TopicNames};
 use protocol::bodies::topic_config::TopicConfig;
@@ -53,6 +54,7 @@ pub fn pause(broker: &Broker, request: &PauseQueues) -> Result<(), ResponseError
     }
 
     broker.paused_queues.pause(broker, request)?;
+    broker.mqtt.await_positions(Duration::from_millis(request.duration_ms));
 
     // Push consumers commit with each pull, and otherwise only every 5 seconds.
     for queue in broker.store.queues_of(topic).iter().filter(|queue| queue.id >= *first_queue) {

@@ -440,6 +440,35 @@ fn a_copy_of_the_cluster_with_other_broker_names_keeps_its_keys() {
 }
 
 #[test]
+fn a_list_is_rebuilt_instead_of_getting_more_entries_than_go_producers_follow() {
+    let mut scenario = Scenario::new();
+    let list = ["mq-broker-0:1;mq-broker-1:1"; 30].join(";");
+    for (index, broker) in &mut scenario.cluster.brokers {
+        let current = format!("2/{list}/mq-broker-0:4;mq-broker-1:4//").parse().unwrap();
+        broker.topic.state = Some(LayoutState { group: name(*index), current, phase: Phase::Stable });
+    }
+    scenario.run();
+    assert_eq!(scenario.cluster.route().0.runs().count(), 60);
+
+    scenario.edit("groups: 1");
+    assert_eq!(scenario.list(), "g0:4");
+}
+
+#[test]
+fn a_list_that_an_interrupted_migration_has_opened_in_part_does_not_settle() {
+    let mut scenario = Scenario::with_list();
+    for (index, broker) in &mut scenario.cluster.brokers {
+        broker.topic.is_writable = *index == 0;
+        broker.topic.state.as_mut().unwrap().phase = Phase::Settling { since: Some(0) };
+    }
+    scenario.run();
+
+    for broker in scenario.cluster.brokers.values() {
+        assert_eq!(broker.topic.state.as_ref().unwrap().phase, Phase::Settling { since: None });
+    }
+}
+
+#[test]
 fn a_list_that_routes_do_not_have_is_removed() {
     let mut scenario = Scenario::with_list();
     let overridden =
