@@ -1,6 +1,7 @@
 package ledger;
 
 import java.nio.charset.StandardCharsets;
+import java.util.concurrent.locks.LockSupport;
 import org.apache.rocketmq.client.consumer.DefaultLitePullConsumer;
 import org.apache.rocketmq.client.consumer.DefaultMQPushConsumer;
 import org.apache.rocketmq.client.consumer.MessageSelector;
@@ -9,12 +10,14 @@ import org.apache.rocketmq.client.consumer.listener.ConsumeOrderlyStatus;
 import org.apache.rocketmq.client.consumer.listener.MessageListenerConcurrently;
 import org.apache.rocketmq.client.consumer.listener.MessageListenerOrderly;
 import org.apache.rocketmq.client.exception.MQClientException;
+import org.apache.rocketmq.common.filter.ExpressionType;
 import org.apache.rocketmq.common.message.Message;
 import org.apache.rocketmq.common.message.MessageExt;
 import org.apache.rocketmq.common.message.MessageQueue;
 
 /** The consumers of the remoting client. By default, a listener gets one message per call. */
 record RemotingConsumers(Addresses addresses) {
+    private static final long HEARTBEAT_PAUSE_NS = 10_000_000;
     private static final MessageSelector EVERYTHING = MessageSelector.byTag("*");
 
     static String id(Message message) {
@@ -38,7 +41,21 @@ record RemotingConsumers(Addresses addresses) {
         DefaultMQPushConsumer consumer = concurrent(group);
         consumer.subscribe(group.topic.title(), filter);
         consumer.start();
+        if (!ExpressionType.isTagType(filter.getExpressionType())) {
+            announce(consumer);
+        }
         return consumer::shutdown;
+    }
+
+    /**
+     * With an SQL filter, start() can skip its heartbeat, because checking the filter has triggered one to a single broker. The
+     * other brokers would not know for a second that the consumer runs.
+     */
+    @SuppressWarnings("deprecation")
+    private static void announce(DefaultMQPushConsumer consumer) {
+        while (!consumer.getDefaultMQPushConsumerImpl().getmQClientFactory().sendHeartbeatToAllBrokerWithLock()) {
+            LockSupport.parkNanos(HEARTBEAT_PAUSE_NS);
+        }
     }
 
     /** Returns a push consumer that is not started yet. */
