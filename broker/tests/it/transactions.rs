@@ -355,6 +355,10 @@ async fn producer_of(broker: &Running, id: &str, topic: &str) -> Wire {
 /// Answers the next check that a producer gets.
 async fn answer_check(wire: &mut Wire, resolution: &str) -> Response {
     let check = wire.request(RequestCode::CHECK_TRANSACTION_STATE).await;
+    answer(wire, &check, resolution).await
+}
+
+async fn answer(wire: &mut Wire, check: &[(String, String)], resolution: &str) -> Response {
     let mut fields = Vec::from_iter(check.iter().map(|(key, value)| (key.as_str(), value.as_str())));
     fields.extend([
         ("producerGroup", "P"),
@@ -398,6 +402,59 @@ async fn another_application_cannot_roll_back_the_transaction_of_a_sender_that_h
     restarted.call(RequestCode::HEART_BEAT, &[], PRODUCER).await;
     answer_check(&mut restarted, "8").await;
     assert_eq!(restarted.pull("pay", "0", "*", "20000").await.messages(), [(0, "paid".to_owned())]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn another_topic_in_common_does_not_let_an_application_roll_back() {
+    let dir = tempfile::tempdir().unwrap();
+    let broker =
+        Running::start(dir.path(), &[("transactionTimeOut", "1"), ("transactionCheckInterval", "200")]).await;
+    let mut mail = producer_of(&broker, "mail", "audit").await;
+    let mut pay = producer_of(&broker, "pay", "audit").await;
+    half_offsets(&pay.put("pay", "paid", HALF).await);
+    drop(pay);
+
+    let rejected = answer_check(&mut mail, "12").await;
+    assert!(rejected.remark.contains("give each its own"), "{rejected:?}");
+}
+
+/// Java and Go answer at the IP address from which the check came. If the route has a host name, that opens a connection.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_rollback_on_a_second_connection_counts_if_only_the_sender_can_have_sent_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let broker =
+        Running::start(dir.path(), &[("transactionTimeOut", "1"), ("transactionCheckInterval", "600000")])
+            .await;
+    let mut pay = producer_of(&broker, "pay", "pay").await;
+    half_offsets(&pay.put("pay", "unpaid", HALF).await);
+
+    let check = pay.request(RequestCode::CHECK_TRANSACTION_STATE).await;
+    assert_eq!(answer(&mut broker.connect().await, &check, "12").await.code, ResponseCode::SUCCESS);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_late_rollback_of_another_application_does_not_count_as_the_senders() {
+    check_late_rollback(false).await;
+    check_late_rollback(true).await;
+}
+
+async fn check_late_rollback(on_second_connection: bool) {
+    let dir = tempfile::tempdir().unwrap();
+    let broker =
+        Running::start(dir.path(), &[("transactionTimeOut", "1"), ("transactionCheckInterval", "200")]).await;
+    let mut mail = producer_of(&broker, "mail", "mail").await;
+    half_offsets(&broker.connect().await.put("pay", "paid", HALF).await);
+    let early_check = mail.request(RequestCode::CHECK_TRANSACTION_STATE).await;
+
+    let mut restarted = producer_of(&broker, "pay", "pay").await;
+    answer_check(&mut restarted, "0").await;
+    restarted.request(RequestCode::CHECK_TRANSACTION_STATE).await;
+
+    if on_second_connection {
+        mail = broker.connect().await;
+    }
+    let rejected = answer(&mut mail, &early_check, "12").await;
+    assert!(rejected.remark.contains("give each its own"), "{rejected:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -293,8 +293,8 @@ pub(super) fn send_check(
         };
 
         // A sender that does not answer, or does not even read, takes turns with the other instances.
-        let is_silent = checks.recipient.is_some() && !checks.is_answered;
-        let outcome = match send(if is_silent { Relation::SameApplication } else { Relation::Sender }) {
+        let first = if checks.is_unanswered { Relation::SameApplication } else { Relation::Sender };
+        let outcome = match send(first) {
             SendOutcome::Busy => send(Relation::SameApplication),
             outcome => outcome,
         };

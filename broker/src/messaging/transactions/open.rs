@@ -6,15 +6,17 @@
 //! the rounds since a half message became due as its checks.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::net::SocketAddr;
 use std::sync::Arc;
 
+use protocol::message::Record;
 use protocol::names::MAX_GROUP;
 use remoting::shares::{self, Exceeded, Shares};
 
 use super::copies::{Identity, Key};
 use super::origin::Origin;
 use super::proxied::ProxiedHalves;
-use super::recipient::{Relation, SentTopics};
+use super::recipient::{Awaited, Relation, SentTopics};
 use crate::base::share::{Holder, Share};
 
 /// Maximum number of topics whose sender is remembered. A sender is needed only until its half message is read.
@@ -59,9 +61,9 @@ pub struct Checks {
     attempted_ms: Option<i64>,
     /// Whether the last attempt has not reached a producer yet.
     is_owed: bool,
-    /// Who has got the last check.
-    pub recipient: Option<Relation>,
-    pub is_answered: bool,
+    /// Whether no producer has responded since the last check.
+    pub is_unanswered: bool,
+    awaited: Awaited,
 }
 
 impl Half {
@@ -277,8 +279,8 @@ impl Open {
             attempts: checks.attempts,
             attempted_ms: Some(now_ms),
             is_owed: false,
-            recipient: Some(recipient),
-            is_answered: false,
+            is_unanswered: true,
+            awaited: checks.awaited.with(recipient),
         };
     }
 
@@ -287,16 +289,25 @@ impl Open {
         self.halves.get_mut(&physical).into_iter().for_each(|half| half.checks.is_owed = false);
     }
 
-    /// Records that the recipient of the last check has answered it without a decision.
+    /// Records that a producer has answered a check without a decision.
     pub fn on_answered(&mut self, physical: u64) {
-        self.halves.get_mut(&physical).into_iter().for_each(|half| half.checks.is_answered = true);
+        let Some(Half { checks, .. }) = self.halves.get_mut(&physical) else { return };
+        checks.is_unanswered = false;
+        checks.awaited.on_undecided();
+    }
+
+    /// Records a rollback in response to a check of `half`, and returns why it does not count, if it does not.
+    pub fn on_rollback(&mut self, half: &Record<'_>, address: SocketAddr) -> Option<&'static str> {
+        let physical = self.locate(Origin::of(half).physical);
+        let awaited = &mut self.halves.get_mut(&physical)?.checks.awaited;
+        self.sent_topics.judge_rollback(half, address, awaited)
     }
 
     /// Resets the checks of a half message as if it had just become due. Returns whether it is open.
     pub fn restart_checks(&mut self, physical: u64, now_ms: i64) -> bool {
         let Some(half) = self.halves.get_mut(&physical) else { return false };
         half.due = now_ms;
-        half.checks = Checks::default();
+        half.checks = Checks { awaited: half.checks.awaited, ..Checks::default() };
         true
     }
 

@@ -18,7 +18,7 @@ const MAX_SENT_TOPICS: usize = 65_536;
 pub enum Relation {
     /// It has sent the message, and knows best whether the local transaction is still running.
     Sender,
-    /// It has sent transactions to a topic that the sender uses too.
+    /// It has sent transactions to the same topic.
     SameApplication,
     /// It seems to run in the sender's process, but has sent no transaction here.
     SameProcess,
@@ -28,17 +28,34 @@ pub enum Relation {
     OtherApplication,
 }
 
-impl Relation {
-    /// Returns why a rollback in response to a check does not count, if it does not. A producer that has sent nothing may
-    /// belong to another application, even in the sender's process.
-    pub fn doubt(self) -> Option<&'static str> {
-        match self {
-            Relation::Sender | Relation::SameApplication => None,
-            Relation::SameProcess | Relation::Unknown => {
-                Some("has sent no transaction on this connection yet, and another check follows")
-            }
-            Relation::OtherApplication => Some("has sent transactions only to other topics"),
+/// The checks of a half message that have no response yet. A response does not say whose it is if it comes on another
+/// connection. Java and Go open one if the route has a host name, because they respond at the IP address.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Awaited {
+    /// Those of producers that have sent to its topic.
+    trusted: u32,
+    doubtful: u32,
+}
+
+impl Awaited {
+    pub fn with(self, recipient: Relation) -> Awaited {
+        match recipient {
+            Relation::Sender | Relation::SameApplication => Awaited { trusted: self.trusted + 1, ..self },
+            _ => Awaited { doubtful: self.doubtful + 1, ..self },
         }
+    }
+
+    /// Counts a response without a decision. In doubt, a doubtful producer's rollback can still come.
+    pub fn on_undecided(&mut self) {
+        let count = if self.trusted > 0 { &mut self.trusted } else { &mut self.doubtful };
+        *count = count.saturating_sub(1);
+    }
+
+    /// Counts a rollback. Returns whether there are now more of them than doubtful producers can have sent.
+    fn on_rollback(&mut self) -> bool {
+        let is_trusted = self.doubtful == 0 && self.trusted > 0;
+        self.doubtful = self.doubtful.saturating_sub(1);
+        is_trusted
     }
 }
 
@@ -73,10 +90,7 @@ impl SentTopics {
 
         // One process can have several applications, and containers on different hosts can have the same address and id.
         let is_same_process = is_from_process(get(names::UNIQ_KEY).unwrap_or(""), producer.client_id);
-        let of_sender = self.by_address.get(&half.born_host);
-        let shares_topic = address.and_then(|address| self.by_address.get(&address)).map(|topics| {
-            topics.contains(&topic_of(half)) || of_sender.is_some_and(|others| !others.is_disjoint(topics))
-        });
+        let shares_topic = address.and_then(|address| self.shares_topic(half, address));
         match (shares_topic, is_same_process) {
             (Some(true), true) => Relation::Sender,
             (Some(true), false) => Relation::SameApplication,
@@ -84,6 +98,33 @@ impl SentTopics {
             (None, true) => Relation::SameProcess,
             (None, false) => Relation::Unknown,
         }
+    }
+
+    /// Returns why a rollback from `address` in response to a check does not count, if it does not. A producer that has sent
+    /// nothing may belong to another application, even in the sender's process.
+    pub fn judge_rollback(
+        &self,
+        half: &Record<'_>,
+        address: SocketAddr,
+        awaited: &mut Awaited,
+    ) -> Option<&'static str> {
+        let is_of_grpc = properties::get(half.properties, names::TRANSACTION_SENDER).is_some();
+        if is_of_grpc || address == half.born_host {
+            return None;
+        }
+
+        let is_trusted = awaited.on_rollback();
+        match self.shares_topic(half, address) {
+            Some(true) => None,
+            None if is_trusted => None,
+            Some(false) => Some("has sent transactions only to other topics"),
+            None => Some("has sent no transaction on this connection yet, and another check follows"),
+        }
+    }
+
+    /// Returns whether a connection has sent to the half message's topic, or `None` if it has sent nothing.
+    fn shares_topic(&self, half: &Record<'_>, address: SocketAddr) -> Option<bool> {
+        Some(self.by_address.get(&address)?.contains(&topic_of(half)))
     }
 }
 

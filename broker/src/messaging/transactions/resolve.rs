@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, HashSet};
 use std::io;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -20,7 +21,6 @@ use super::copies::Identity;
 use super::half;
 use super::open::{Checks, Half, Open, Schedule};
 use super::origin::{self, Origin};
-use super::recipient::Relation;
 use crate::base::budget;
 use crate::base::clock::{has_jumped, now_ms};
 use crate::base::error::ResponseError;
@@ -168,11 +168,12 @@ impl Transactions {
         }
     }
 
-    /// Applies a producer's commit or rollback. A duplicate changes nothing.
+    /// Applies the commit or rollback of the producer at `address`. A duplicate changes nothing.
     pub fn end(
         &self,
         catalog: &Catalog,
         r: &EndTransaction<'_>,
+        address: SocketAddr,
     ) -> Result<Option<AckCondition>, ResponseError> {
         let resolution = match r.commit_or_rollback & SYS_TRANSACTION {
             SYS_COMMITTED => Resolution::Commit,
@@ -186,13 +187,21 @@ impl Transactions {
             }
         };
 
-        let found = |open: &mut Open| {
-            find(open, r).map(|physical| (physical, open.get(physical).map(|half| half.checks)))
+        let physical = self.with_open(catalog, |open| find(open, r))??;
+
+        // If a failover lost the end of the log, another half message may be at this offset.
+        let bytes = catalog.store.read_record(physical).map_err(ResponseError::failed)?;
+        let ids = [r.msg_id.as_deref(), r.transaction_id.as_deref()];
+        let is_named =
+            |half: &Record<'_>| half.matches_ids(&ids) || origin::as_first_stored(half).matches_ids(&ids);
+        let half = match message::decode(&bytes, bytes.len()) {
+            Decoded::Record(half) if is_named(&half) => half,
+            _ => return Err(ResponseError::failed(format!("The transaction at {physical} is another one"))),
         };
-        let (physical, checks) = self.with_open(catalog, found)??;
-        let recipient = checks.and_then(|checks| checks.recipient).filter(|_| r.from_check);
+
         if resolution == Resolution::RollBack
-            && let Some(doubt) = recipient.and_then(Relation::doubt)
+            && r.from_check
+            && let Some(doubt) = self.with_open(catalog, |open| open.on_rollback(&half, address))?
         {
             return Err(ResponseError::failed(format!(
                 "the rollback does not count, because this producer {doubt}; if applications share the producer \
@@ -201,18 +210,8 @@ impl Transactions {
             )));
         }
 
-        // If a failover lost the end of the log, another half message may be at this offset.
-        let bytes = catalog.store.read_record(physical).map_err(ResponseError::failed)?;
-        let ids = [r.msg_id.as_deref(), r.transaction_id.as_deref()];
-        let is_named =
-            |half: &Record<'_>| half.matches_ids(&ids) || origin::as_first_stored(half).matches_ids(&ids);
-        let origin = match message::decode(&bytes, bytes.len()) {
-            Decoded::Record(half) if is_named(&half) => Origin::of(&half),
-            _ => return Err(ResponseError::failed(format!("The transaction at {physical} is another one"))),
-        };
-
         // By its origin, because it may have been copied forward since it was found.
-        self.resolve(catalog, origin.physical, resolution).map_err(ResponseError::failed)
+        self.resolve(catalog, Origin::of(&half).physical, resolution).map_err(ResponseError::failed)
     }
 
     /// Returns where a half message is that was first stored at a physical offset. Blocks on disk I/O.
@@ -762,7 +761,7 @@ pub(super) mod tests {
                 msg_id: None,
                 transaction_id: None,
             };
-            taken += broker.transactions.end(broker, &end).is_ok() as usize;
+            taken += broker.transactions.end(broker, &end, broker.address()).is_ok() as usize;
         }
         taken
     }
@@ -988,7 +987,7 @@ pub(super) mod tests {
                 msg_id: None,
                 transaction_id: None,
             };
-            broker.transactions.end(&broker, &end).map(drop).map_err(|e| e.remark)
+            broker.transactions.end(&broker, &end, broker.address()).map(drop).map_err(|e| e.remark)
         };
         let physical = entry.physical as i64;
         assert_eq!(end("Q", 0, physical), Err("The producer group wrong".to_owned()));

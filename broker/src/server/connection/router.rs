@@ -65,7 +65,7 @@ pub fn dispatch(request: Request<'_>, caller: &Caller) -> Result<HandlerResult, 
         RequestCode::PULL_MESSAGE | RequestCode::LITE_PULL_MESSAGE => subscription_wait::pull(request)?,
 
         RequestCode::END_TRANSACTION => {
-            let condition = blocking(|| broker.transactions.end(broker, &decode(frame)?))?;
+            let condition = blocking(|| broker.transactions.end(broker, &decode(frame)?, peer.addr))?;
             HandlerResult::success().defer_until(condition)
         }
         RequestCode::RESUME_CHECK_HALF_MESSAGE => {
