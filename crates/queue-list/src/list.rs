@@ -9,8 +9,7 @@ use crate::ParseError;
 
 /// The maximum number of positions in a list.
 pub const MAX_LIST_LENGTH: usize = 1 << 20;
-/// The most entries of a route whose order `rocketmq-client-go` keeps. Each run is one, and so is each other broker group
-/// that has the topic.
+/// The most runs of a list whose order `rocketmq-client-go` keeps.
 pub const MAX_GO_ENTRIES: usize = 56;
 
 /// The first queues of one broker group: an entry of `orderTopicConf`, which cannot start at another queue than 0.

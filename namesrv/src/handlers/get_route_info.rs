@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use protocol::bodies::route::{MAX_ROUTES_PER_REQUEST, RouteList, TopicRouteData};
 use protocol::header::{Header, language_name};
 use protocol::json::Dialect;
+use protocol::names::is_group_topic;
 use protocol::requests::GetRouteInfo;
 
 use crate::config::Live;
@@ -43,11 +44,11 @@ pub fn handle(
         });
     };
 
-    if let Some(list) = list {
+    if let Some(list) = &list {
         list.apply_to(&mut route);
-        if language_name(header.language) == "GO" {
-            go_client::rewrite(&mut route, &list);
-        }
+    }
+    if language_name(header.language) == "GO" && !is_group_topic(&request.topic) {
+        go_client::rewrite(&mut route, list.as_ref());
     }
     Ok((route, Dialect::of_routes(header.version, request.accept_standard_json_only)))
 }

@@ -1,10 +1,10 @@
-//! Rewrites a route so that `rocketmq-client-go` builds a topic's fixed queue list. It does not decode `orderTopicConf`.
+//! Rewrites a route so that `rocketmq-client-go` orders a topic's queues as Java does. It does not decode `orderTopicConf`.
 //!
 //! | The client | Therefore the route has |
 //! |---|---|
 //! | concatenates the write queues of `queueDatas` | one entry for each run of the list |
 //! | concatenates their read queues | a group's read queues in only one entry |
-//! | permutes the entries each time it builds a list | the entries at positions that this leaves unchanged |
+//! | permutes the entries each time it builds a list | the entries with write queues at positions that this leaves unchanged |
 //! | compares routes without their order | the revision in the entries that fill the other positions |
 //! | skips a group without broker 0 | an additional entry in `brokerDatas` |
 //!
@@ -49,10 +49,18 @@ const NO_ADDRESS: &str = "broker-group-is-down";
 /// While a group is down, the others are repeated up to this many entries.
 const MIN_REACHABLE_ENTRIES: usize = 64;
 
-/// Rewrites a route to which the list has been [applied](ServedList::apply_to).
-pub fn rewrite(route: &mut TopicRouteData, served: &ServedList) {
-    route.queue_datas = padded(entries(route, &served.list), served);
-    add_masters(&mut route.broker_datas, &served.list);
+/// Rewrites a route to which its list, if any, has been [applied](ServedList::apply_to). A topic without a list is padded
+/// too, or the keys of its first messages would move when it gets one.
+pub fn rewrite(route: &mut TopicRouteData, served: Option<&ServedList>) {
+    if let Some(ServedList { list, .. }) = served {
+        route.queue_datas = entries(route, list);
+        add_masters(&mut route.broker_datas, list);
+    }
+
+    let revision = served.map_or(0, |served| served.revision);
+    if let Some(padded) = padded(&route.queue_datas, revision) {
+        route.queue_datas = padded;
+    }
 }
 
 /// Returns an entry for each run, and then one for each other group that has read queues.
@@ -70,19 +78,26 @@ fn entries(route: &TopicRouteData, list: &QueueList) -> Vec<QueueData> {
     entries
 }
 
-fn padded(entries: Vec<QueueData>, ServedList { revision, list }: &ServedList) -> Vec<QueueData> {
-    let order_matters = list.runs().min() != list.runs().max();
-    if !order_matters {
-        return entries;
+/// Returns `None` if the entries need no padding, or none fits them. Consumers sort their queues, so an entry without write
+/// queues can have any position.
+fn padded(entries: &[QueueData], revision: u32) -> Option<Vec<QueueData>> {
+    let (ordered, others): (Vec<_>, Vec<_>) = entries.iter().partition(|entry| entry.write_queue_nums > 0);
+    let runs = ordered.iter().map(|entry| (&entry.broker_name, entry.write_queue_nums));
+    if runs.clone().min() == runs.max() {
+        return None;
     }
-    let Some(padding) = PADDINGS.iter().find(|it| entries.len() <= it.stable.len()) else { return entries };
+
+    let padding =
+        PADDINGS.iter().find(|it| ordered.len() <= it.stable.len() && entries.len() <= it.length)?;
+    let (stable, _) = padding.stable.split_at(ordered.len());
+    let free = (0..padding.length).filter(|position| !stable.contains(position));
 
     let filler = QueueData { broker_name: format!("padding-{revision}"), ..QueueData::default() };
     let mut padded = vec![filler; padding.length];
-    for (position, entry) in padding.stable.iter().zip(entries) {
-        padded[*position] = entry;
+    for (position, entry) in stable.iter().copied().zip(ordered).chain(free.zip(others)) {
+        padded[position] = entry.clone();
     }
-    padded
+    Some(padded)
 }
 
 /// Puts an entry with a broker 0 in front for each listed group that has none. The client builds its list from the first

@@ -29,10 +29,11 @@ pub(super) fn next(topic: &Topic, current: &Layout) -> Option<Layout> {
 
     let list = if has_queues {
         let list = decide_list(topic, current, &declared)?;
-        let needs_rebuild = list != current.list && !suits_go(topic, &list);
-        let rebuilt =
-            QueueList::of_groups(declared.iter().copied()).filter(|it| needs_rebuild && suits_go(topic, it));
-        rebuilt.unwrap_or(list)
+        if list == current.list || suits_go(&list) {
+            list
+        } else {
+            QueueList::of_groups(declared.iter().copied()).filter(suits_go).unwrap_or(list)
+        }
     } else if topic.placement().is_none() && !active.is_empty() {
         // The topic was only on broker groups that are leaving.
         current.list.confined_to(&Vec::from_iter(active.iter().map(|host| host.list_name())))
@@ -88,11 +89,8 @@ fn decide_list(topic: &Topic, current: &Layout, declared: &[(&str, u32)]) -> Opt
 }
 
 /// Returns whether Go producers would follow a list. Otherwise they could move any key, also one whose queue has not paused.
-fn suits_go(topic: &Topic, list: &QueueList) -> bool {
-    let unlisted = topic.hosts.iter().filter(|host| {
-        host.copy.is_some_and(|copy| copy.write_queues > 0) && list.queues_on(host.list_name()) == 0
-    });
-    list.runs().count() + unlisted.count() <= MAX_GO_ENTRIES
+fn suits_go(list: &QueueList) -> bool {
+    list.runs().count() <= MAX_GO_ENTRIES
 }
 
 /// A request that follows a scale-out is meant to include the broker groups that are still joining.

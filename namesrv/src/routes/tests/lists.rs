@@ -28,7 +28,7 @@ fn route(routes: &Routes) -> TopicRouteData {
 
 fn go_route(routes: &Routes) -> TopicRouteData {
     let mut route = route(routes);
-    go_client::rewrite(&mut route, &routes.queue_list("T1").unwrap());
+    go_client::rewrite(&mut route, routes.queue_list("T1").as_ref());
     route
 }
 
@@ -128,7 +128,7 @@ fn lists_count_towards_the_size_of_the_table() {
 #[test]
 fn go_gets_each_run_and_the_read_queues_of_each_group_once() {
     let routes = table(&PLAIN, ["a", "b", "c"].map(|name| listed(name, "3/a:3+c:1;down:2+c:2")));
-    let expected = [("a", 6, 16, 3), ("c", 6, 16, 1), ("down", 2, 0, 2), ("c", 2, 0, 2), ("b", 6, 16, 0)];
+    let expected = [("b", 6, 16, 0), ("a", 6, 16, 3), ("c", 6, 16, 1), ("down", 2, 0, 2), ("c", 2, 0, 2)];
     assert_eq!(entries(&go_route(&routes)), expected);
 }
 
