@@ -76,13 +76,20 @@ impl<'a> Migration<'a> {
         self.join();
         self.assert_rejected("drain", "batch-4: consumer group batch-4 is not connected");
         self.start_batch_when_awaited();
+        self.await_delayed_keys();
         self.move_ordered("drain", true);
         self.run_and_kill("drain", "brokerPermission");
         self.assert_rejected("join --undo", "first run gantry migrate drain --undo");
         self.run_and_kill("drain --undo", "brokerPermission");
         self.run_ok("drain --undo");
         self.wait_for_growth("old");
-        self.move_ordered("drain --undo", true);
+        let moved_back = self.move_ordered("drain --undo", true);
+        let is_route_whole = moved_back.contains("add all queues to the route of");
+        assert_eq!(
+            is_route_whole,
+            self.old.version != "4.9",
+            "RocketMQ 5 takes a topic's whole route at once"
+        );
         self.run_and_kill("join --undo", "ReadOnly");
         self.run_ok("join --undo");
         assert_eq!(self.old.brokers().len(), 4, "only the old brokers are registered");
@@ -153,8 +160,20 @@ impl<'a> Migration<'a> {
         self.send_command("start batch");
     }
 
-    /// With `kill`, a transaction is open when the producers pause, and the stage is killed while it waits for that.
-    fn move_ordered(&mut self, stage: &str, kill: bool) {
+    /// Lets a move wait for delayed messages. Their producers stay paused until they are due, so they are in order.
+    fn await_delayed_keys(&mut self) {
+        let line = format!("drain {ORDERED} --prepare");
+        self.run_ok(&line);
+        self.send_command("pause ordered");
+        self.send_command("delay ordered");
+
+        assert!(self.run_ok(&line).contains("delayed messages of ordered-4, ordered-5"));
+        self.send_command("resume ordered");
+    }
+
+    /// With `kill`, a transaction is open when the producers pause, and the stage is killed while it waits for that. Returns
+    /// what the stage has printed.
+    fn move_ordered(&mut self, stage: &str, kill: bool) -> String {
         let line = format!("{stage} {ORDERED}");
         self.run_ok(&format!("{line} --prepare"));
         self.send_command("pause ordered");
@@ -163,9 +182,10 @@ impl<'a> Migration<'a> {
             self.run_and_kill(&line, "open transaction of topic ledger");
             self.send_command("commit transaction");
         }
-        self.run_ok(&line);
+        let printed = self.run_ok(&line);
         self.send_command("resume ordered");
         self.wait_for_growth("ordered");
+        printed
     }
 
     /// Waits until every group has received all messages acknowledged so far.

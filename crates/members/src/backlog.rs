@@ -14,6 +14,7 @@ use protocol::names;
 use protocol::properties::names::REAL_TOPIC;
 use protocol::requests::PullMessage;
 
+use crate::delayed::level_count;
 use crate::drain::remaining::{Bounds, Kind, Snapshot, kind, outstanding};
 use crate::drain::{QueryError, first_readers, late_readers, take_snapshot};
 
@@ -172,11 +173,10 @@ async fn add_unlisted_queues(
     snapshot: &mut Snapshot,
     only: Option<&BTreeSet<String>>,
 ) -> Result<(), RequestError> {
-    let levels = config.get("messageDelayLevel").map_or(0, |levels| levels.split_whitespace().count() as i32);
     let mut topics = replica::topics(master).await?.topic_config_table;
     topics.retain(|name, _| is_for_consumers(name) && snapshot.topics.contains_key(name));
     let listed = topics.iter().map(|(name, topic)| (name.as_str(), topic.read_queue_nums));
-    let own = [(names::SCHEDULE_TOPIC, levels), (names::HALF_TOPIC, 1), (names::TIMER_TOPIC, 1)];
+    let own = [(names::SCHEDULE_TOPIC, level_count(config)), (names::HALF_TOPIC, 1), (names::TIMER_TOPIC, 1)];
     for (topic, count) in listed.chain(own).filter(|(topic, _)| only.is_none_or(|only| only.contains(*topic)))
     {
         let queues = &mut snapshot.topics.entry(topic.to_owned()).or_default().queues;

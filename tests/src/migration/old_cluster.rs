@@ -18,7 +18,8 @@ use crate::connection::{Connection, tester};
 
 /// Settings for the brokers of both clusters: retries and checks of transactions come within seconds.
 pub const SETTINGS: [(&str, &str); 5] = [
-    ("messageDelayLevel", "2s"),
+    // Retries begin at the third level.
+    ("messageDelayLevel", "2s 30s 2s"),
     ("transactionCheckInterval", "1000"),
     ("transactionTimeOut", "1000"),
     ("transactionCheckMax", "1000"),
@@ -41,7 +42,7 @@ const MASTER_PORTS: [u16; 2] = [10911, 10951];
 
 /// A running Java cluster. Dropping it stops the processes.
 pub struct OldCluster {
-    version: String,
+    pub(super) version: String,
     host: String,
     dir: TempDir,
     slot: Slot,

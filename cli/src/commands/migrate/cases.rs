@@ -666,6 +666,14 @@ fn an_ordered_topic_is_never_writable_on_both_sides() {
                 at(4, 4).with(|w| w.group(Old).topics_in_transactions.insert("T".into())),
                 "quiet 60s, wait…transaction",
             ),
+            (
+                at(6, 4).with(|w| w.group(Old).topics_with_delays.insert("T".into())),
+                "wait delayed messages of T…",
+            ),
+            (
+                at(4, 4).with(|w| w.group(Old).topics_with_delays.insert("T".into())),
+                "quiet 60s, wait delayed messages of T…",
+            ),
             (at(4, 4).with(add_group), open),
             (at(4, 4).unread(New), "quiet 60s, wait new holds 2…"),
             (at(4, 6).listed(New, "new:16").with(settle), "60s, new:1 set the fixed queue list of T"),

@@ -10,7 +10,7 @@ use members::backlog::Unread;
 use protocol::bodies::queue_layout::SetQueueLayout;
 use protocol::bodies::route::QueueData;
 use protocol::bodies::topic_config::{TopicConfig, perm};
-use protocol::names::HALF_TOPIC;
+use protocol::names::{HALF_TOPIC, SCHEDULE_TOPIC};
 use queue_list::declared::{self, ORDERED};
 use queue_list::{Layout, LayoutState, Phase};
 
@@ -124,6 +124,7 @@ impl<'a> Move<'a> {
         let is_open = |topic: &str| open.contains(topic);
         let obstacle = discovery::missing_consumer(snapshot, options, to, &is_open)
             .or_else(|| discovery::unknown_consumer(snapshot, options))
+            .or_else(|| self.describe_delayed(&open))
             .or_else(|| self.describe_late_reader(&open))
             .or_else(|| self.describe_unread(to, &(&open - &shared)));
         if let Some(obstacle) = obstacle {
@@ -184,6 +185,7 @@ impl<'a> Move<'a> {
         });
         let obstacle = self
             .describe_transaction(&closed)
+            .or_else(|| self.describe_delayed(&closed))
             .or_else(|| self.describe_unread(from, &closed))
             .or_else(|| self.describe_unread(to, &unlisted))
             .or_else(|| discovery::missing_consumer(snapshot, options, to, &is_closed));
@@ -357,6 +359,21 @@ impl<'a> Move<'a> {
                 "{} may have an open transaction of topic {topic} (--abandon {HALF_TOPIC} continues without it)",
                 group.name
             ))
+        })
+    }
+
+    /// A delayed message arrives in the old queue, so its key's later messages could overtake it.
+    fn describe_delayed(&self, topics: &Topics) -> Option<String> {
+        let groups = self.snapshot.side(self.from);
+        let delayed = self.select(|topic| {
+            topics.contains(topic) && groups.iter().any(|group| group.topics_with_delays.contains(topic))
+        });
+        (!delayed.is_empty()).then(|| {
+            format!(
+                "delayed messages of {} are not due (stop sending new ones; with --abandon {SCHEDULE_TOPIC}, they arrive \
+                 after the move, out of order)",
+                abbreviate_list(&delayed)
+            )
         })
     }
 

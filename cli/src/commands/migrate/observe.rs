@@ -11,13 +11,14 @@ use client::broker::TIMEOUT;
 use client::routes::Routes;
 use client::{Client, Connections, RequestError, namesrv, replica, survey, users};
 use members::backlog::{Scope, backlog, is_for_consumers, topics_in_transactions};
+use members::delayed::DelayedSearch;
 use members::{is_mqtt_share, try_join_limited};
 use protocol::bodies::route::{BrokerData, MASTER_ID};
 use protocol::bodies::subscription_group::SubscriptionGroupWrapper;
 use protocol::bodies::topic_config::{TopicConfigSerializeWrapper, perm};
 use protocol::codes::ResponseCode;
 use protocol::json::JsonBody;
-use protocol::names::{HALF_TOPIC, RETRY_PREFIX, TRACE_TOPIC, is_system_group};
+use protocol::names::{HALF_TOPIC, RETRY_PREFIX, SCHEDULE_TOPIC, TRACE_TOPIC, is_system_group};
 
 use super::consumers::Consumers;
 use super::record::Record;
@@ -48,6 +49,8 @@ pub struct Observer {
     /// accounted for.
     seen: BTreeSet<String>,
     consumers: Consumers,
+    /// By old broker group.
+    delayed: BTreeMap<String, DelayedSearch>,
 }
 
 impl OldCluster {
@@ -82,6 +85,7 @@ impl Observer {
             proxy_clients: ProxyClients::default(),
             seen: BTreeSet::new(),
             consumers: Consumers::default(),
+            delayed: BTreeMap::new(),
         }
     }
 
@@ -131,8 +135,43 @@ impl Observer {
         snapshot.departed = self.consumers.departed(&snapshot.consumers);
 
         add_transactions(&mut snapshot, &masters, options).await?;
+        // Before the backlog, so that a message that becomes due in between is counted there.
+        self.add_delayed(&mut snapshot, &masters, options).await?;
         add_backlogs(&mut snapshot, &masters, counted, options).await?;
         Ok(snapshot)
+    }
+
+    /// Finds the delayed messages of the side that a move leaves. `masters` are in the order of [`Snapshot::all`].
+    async fn add_delayed(
+        &mut self,
+        snapshot: &mut Snapshot,
+        masters: &[(Side, Client)],
+        options: &StageOptions,
+    ) -> anyhow::Result<()> {
+        if options.abandoned.contains(SCHEDULE_TOPIC) {
+            return Ok(());
+        }
+
+        let groups = snapshot.old.iter_mut().chain(&mut snapshot.new).zip(masters);
+        for (group, (side, master)) in groups.filter(|(_, (side, _))| options.moves_from == Some(*side)) {
+            let found = match side {
+                Side::Old => {
+                    self.delayed
+                        .entry(group.name.clone())
+                        .or_default()
+                        .pending(master, &options.ordered)
+                        .await
+                }
+                Side::New => with_delayed_keys(master, group, &options.ordered).await,
+            };
+            group.topics_with_delays = found.with_context(|| {
+                format!(
+                    "find the delayed messages of {} (--abandon {SCHEDULE_TOPIC} continues without them)",
+                    group.name
+                )
+            })?;
+        }
+        Ok(())
     }
 
     async fn new_groups(&self) -> anyhow::Result<Vec<Group>> {
@@ -219,6 +258,21 @@ impl Observer {
         }
         Ok(())
     }
+}
+
+/// Returns those of `topics` whose delayed messages on a new master would hold back any move of their keys.
+async fn with_delayed_keys(
+    master: &Client,
+    group: &Group,
+    topics: &BTreeSet<String>,
+) -> Result<BTreeSet<String>, RequestError> {
+    let mut found = BTreeSet::new();
+    for topic in topics.iter().filter(|topic| group.topics.contains_key(*topic)) {
+        if survey::topic_stats(master, topic).await?.has_delayed_keys {
+            found.insert(topic.clone());
+        }
+    }
+    Ok(found)
 }
 
 /// Reads the open transactions of the side that a move has closed. `masters` are in the order of [`Snapshot::all`].

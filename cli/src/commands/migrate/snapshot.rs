@@ -111,6 +111,8 @@ pub struct Group {
     pub backlog: Option<Backlog>,
     /// The topics that may have an open transaction. Only read while a move waits for that.
     pub topics_in_transactions: BTreeSet<String>,
+    /// The topics of a move that have delayed messages on the side that they leave.
+    pub topics_with_delays: BTreeSet<String>,
 }
 
 /// The brokers and routes that a name server returns to clients.

@@ -36,7 +36,7 @@ public class Application {
     static final int KINDS = 25, DELAYED = 1, TIMER = 2, TRANSACTION = 3, RETRIED = 4;
     static String nameServer, suffix;
     static int routeMs;
-    static boolean hasJobs;
+    static boolean hasJobs, hasTimers;
     static RPCHook signer;
     static final Stream plain = new Stream("plain", 0), ordered = new Stream("ordered", KEYS);
     /** It has one queue, and is ordered without a selector. */
@@ -60,7 +60,7 @@ public class Application {
         final AtomicInteger next = new AtomicInteger();
         final AtomicInteger acknowledged = new AtomicInteger();
         final Semaphore running = new Semaphore(SENDERS, true);
-        final Set<Integer> transactional = ConcurrentHashMap.newKeySet();
+        final Set<Integer> transactional = ConcurrentHashMap.newKeySet(), delayed = ConcurrentHashMap.newKeySet();
         /** The number of queues on the old brokers, and the queues of the new ones that have had a message. */
         int queues;
         final Set<MessageQueue> newQueues = ConcurrentHashMap.newKeySet();
@@ -118,6 +118,7 @@ public class Application {
         int rate = Integer.parseInt(a[2]);
         routeMs = Integer.parseInt(a[3]);
         boolean areBoth5 = Boolean.parseBoolean(a[4]);
+        hasTimers = areBoth5;
         // The lite pull consumer of client 5 sends LITE_PULL_MESSAGE, which a 4.9 broker does not have.
         hasJobs = areBoth5 || suffix.equals("4");
         List.of(plain, ordered, ledger, batch, audit).forEach(Stream::declare);
@@ -154,6 +155,10 @@ public class Application {
                 case "begin transaction" -> {
                     ledgerUndecided = true;
                     sendNext(producer, ledger, true);
+                }
+                case "delay ordered" -> {
+                    ordered.delayed.add(ordered.next.get());
+                    sendNext(producer, ordered, false);
                 }
                 case "commit transaction" -> ledgerUndecided = false;
                 case "stop nightly", "stop batch" -> stoppable.remove(last).shutdown();
@@ -218,6 +223,9 @@ public class Application {
     static SendResult send(TransactionMQProducer producer, Stream stream, int number) throws Exception {
         Message message = new Message(topic(stream), ByteBuffer.allocate(128).putInt(number).array());
         if (stream.transactional.contains(number)) return producer.sendMessageInTransaction(message, null);
+        // Both take 30 s.
+        if (stream.delayed.contains(number) && hasTimers) MessageAccessor.putProperty(message, "TIMER_DELAY_MS", "30000");
+        else if (stream.delayed.contains(number)) message.setDelayTimeLevel(2);
         if (stream.keys > 1) return producer.send(message, (queues, m, key) -> {
             if (queues.size() != stream.queues) fault(stream.name + " has " + queues.size() + " queues instead of " + stream.queues);
             return queues.get(number % KEYS % queues.size());
