@@ -142,12 +142,15 @@ impl Registration {
         }
         let left: Vec<_> = before.into_keys().collect();
         let mut changes = vec![ProxiedClients::default()];
-        changes
-            .extend(left.chunks(1024).map(|left| ProxiedClients { left: left.to_vec(), joined: Vec::new() }));
+        changes.extend(left.chunks(1024).map(|left| ProxiedClients {
+            left: left.to_vec(),
+            disconnected: left.iter().filter(|id| proxy.sessions.has(id)).cloned().collect(),
+            ..ProxiedClients::default()
+        }));
         changes.extend(
             joined
                 .chunks(CLIENTS_PER_REQUEST)
-                .map(|joined| ProxiedClients { left: Vec::new(), joined: joined.to_vec() }),
+                .map(|joined| ProxiedClients { joined: joined.to_vec(), ..ProxiedClients::default() }),
         );
         for change in changes {
             let body = self.call(RequestCode::PROXIED_CLIENTS, &[], &change.encode()).await?.body;

@@ -189,6 +189,11 @@ impl Sessions {
         self.changed.notify_one();
     }
 
+    /// Returns whether a client has a session, with or without a stream. One that has shut down has none.
+    pub fn has(&self, client_id: &str) -> bool {
+        self.by_id.lock().contains_key(client_id)
+    }
+
     pub fn expire(&self) {
         self.by_id.lock().retain(|_, session| {
             !session.streams.is_empty() || session.last_seen.elapsed() < SESSION_RETENTION

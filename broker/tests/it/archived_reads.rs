@@ -12,6 +12,7 @@ use broker::Broker;
 use broker::base::clock::now_ms;
 use broker::catalog::tables::topics::read_write_topic;
 use broker::log::writes::append;
+use protocol::bodies::subscriptions::KeyMove;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message::{self, Decoded, NewRecord};
 use protocol::properties;
@@ -34,6 +35,7 @@ const ALL: Range<i64> = 0..203;
 /// A master whose log, except for its last segment, is 160 to 200 hours old and only in the archive.
 ///
 /// - `T`: see [`ARCHIVED`]. Message `n` has the body `m<n>`, the keys `k<n>` and `U<n>`, and the tag `even` or `odd`.
+///   All keys have moved before message 100.
 /// - `Idle`: 3 messages at the start of the log.
 /// - `Again`: 20 messages, deleted, and then 5 new ones. `Empty`: the same without new ones.
 struct Site {
@@ -99,6 +101,11 @@ fn write_history(dir: &Path, start_ms: i64) -> Vec<(String, u64)> {
         send("Filler", "filler", 0..1, &|_| start_ms + ARCHIVED.end * STEP_MS);
     }
     send("T", "m", ARCHIVED.end..ALL.end, &|_| now_ms());
+
+    let at = positions.iter().find(|(body, _)| body == "m100").unwrap().1;
+    let moved = KeyMove { revision: 2, closed: 0..1, closed_at: at, opened: 0..1, opened_at: at };
+    broker.offsets.subscriptions.edit_order_facts("T", |facts| facts.moves.push(moved));
+    broker.persist_offsets().unwrap();
     store.close();
     positions
 }
@@ -281,6 +288,38 @@ async fn pulls_continue_from_the_archive_into_the_disk() {
     let idle = ask(&mut wire, RequestCode::QUERY_CONSUMER_OFFSET, "Idle", &[("consumerGroup", "New")]).await;
     assert_eq!(idle.code, ResponseCode::QUERY_NOT_FOUND);
     site.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_orderly_replay_from_the_archive_waits_where_keys_have_moved() {
+    let site = Site::new().await;
+    let mut wire = site.connect().await;
+    let lock =
+        br#"{"consumerGroup":"G","clientId":"c","mqSet":[{"topic":"T","brokerName":"b","queueId":0}]}"#;
+    wire.call(RequestCode::LOCK_BATCH_MQ, &[], lock).await;
+
+    let mut first = Vec::new();
+    until_within("the messages before the move", DEADLINE, async || {
+        first = wire.pull("T", "98", "*", "15000").await.messages();
+        !first.is_empty()
+    })
+    .await;
+    assert_eq!(first, messages("m", 98..100));
+    for _ in 0..3 {
+        assert_eq!(wire.pull("T", "100", "*", "15000").await.code, ResponseCode::PULL_NOT_FOUND);
+    }
+
+    ask(
+        &mut wire,
+        RequestCode::UPDATE_CONSUMER_OFFSET,
+        "T",
+        &[("consumerGroup", "G"), ("commitOffset", "100")],
+    )
+    .await;
+    until_within("the messages after the move", DEADLINE, async || {
+        wire.pull("T", "100", "*", "15000").await.code == ResponseCode::SUCCESS
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

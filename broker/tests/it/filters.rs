@@ -85,6 +85,12 @@ async fn with_tags(dir: &std::path::Path, tags: &[&str]) -> Running {
     broker
 }
 
+/// Returns a proxy's description of a consumer of `G` whose id is also its filter.
+fn grpc_consumer(id: &str) -> Value {
+    let subscriptions = [json!({"topic": "T", "subString": id})];
+    json!({"connection": {"clientId": id}, "consumer": {"groupName": "G", "subscriptionDataSet": subscriptions}})
+}
+
 pub fn pop_fields(tags: &str) -> Vec<(&str, &str)> {
     vec![
         ("consumerGroup", "G"),
@@ -197,16 +203,19 @@ async fn a_retry_of_a_topic_that_the_group_has_left_becomes_a_dead_letter() {
     for topic in ["Left", "T"] {
         consumer.wire.put("%RETRY%G", topic, &format!("RETRY_TOPIC\u{1}{topic}\u{2}")).await;
     }
+    let stored = Instant::now();
+    tokio::time::sleep(Duration::from_millis(1_100)).await;
     assert_eq!(consumer.read("%RETRY%G", 0).await, got(&[], 0));
 
     let context = &server.broker.consumption_context;
     let moved_after = |seconds| {
-        let now = Instant::now() + Duration::from_secs(seconds);
+        let now = stored + Duration::from_secs(seconds);
         let moved = retries::copy_all(context, server.store.role_generation(), now);
         moved.iter().for_each(|moved| moved.commit(context));
         moved.len()
     };
-    assert_eq!([200, 301, 302].map(moved_after), [0, 1, 0]);
+    // The five minutes begin when the consumer reaches the retry.
+    assert_eq!([200, 301, 330, 331].map(moved_after), [0, 0, 1, 0]);
 
     assert_eq!(bodies(&consumer.wire.pull("%DLQ%G", "0", "*", "0").await), ["Left"]);
     assert_eq!(consumer.read("%RETRY%G", 0).await, got(&[], 1));
@@ -230,11 +239,7 @@ async fn grpc_consumers_with_different_filters_each_get_their_messages() {
     let dir = tempfile::tempdir().unwrap();
     let broker = with_tags(dir.path(), &["a", "b", "a", "c", "a"]).await;
     let mut proxy = broker.connect().await;
-    let client = |id: &str| {
-        let subscriptions = [json!({"topic": "T", "subString": id})];
-        json!({"connection": {"clientId": id}, "consumer": {"groupName": "G", "subscriptionDataSet": subscriptions}})
-    };
-    let joined = json!({"joined": [client("a"), client("b")]}).to_string();
+    let joined = json!({"joined": [grpc_consumer("a"), grpc_consumer("b")]}).to_string();
     assert_eq!(
         proxy.call(RequestCode::PROXIED_CLIENTS, &[], joined.as_bytes()).await.code,
         ResponseCode::SUCCESS
@@ -254,6 +259,54 @@ async fn grpc_consumers_with_different_filters_each_get_their_messages() {
     tokio::time::timeout(Duration::from_millis(200), waiting.response()).await.unwrap_err();
     proxy.call(RequestCode::PROXIED_CLIENTS, &[], br#"{"left":["b"]}"#).await;
     assert_eq!(bodies(&waiting.response().await), ["a"]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_filter_of_a_grpc_consumer_counts_without_its_telemetry_stream() {
+    for was_registered in [true, false] {
+        let dir = tempfile::tempdir().unwrap();
+        let broker = with_tags(dir.path(), &[]).await;
+        let mut proxy = broker.connect().await;
+        let pop = |id, tags| [pop_fields(tags), vec![("clientId", id)]].concat();
+
+        let mut joined = vec![grpc_consumer("a")];
+        joined.extend(was_registered.then(|| grpc_consumer("b")));
+        proxy.call(RequestCode::PROXIED_CLIENTS, &[], json!({"joined": joined}).to_string().as_bytes()).await;
+        proxy.call(RequestCode::POP_MESSAGE, &pop("b", "b"), b"").await;
+        proxy.call(RequestCode::PROXIED_CLIENTS, &[], br#"{"left":["b"],"disconnected":["b"]}"#).await;
+
+        proxy.put("T", "b", "TAGS\u{1}b\u{2}").await;
+        proxy.call(RequestCode::POP_MESSAGE, &pop("a", "a"), b"").await;
+        let popped = proxy.call(RequestCode::POP_MESSAGE, &pop("b", "b"), b"").await;
+        assert_eq!(bodies(&popped), ["b"], "registered: {was_registered}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_pull_consumer_that_commits_its_last_message_also_passes_those_that_it_does_not_select() {
+    let dir = tempfile::tempdir().unwrap();
+    let broker = with_tags(dir.path(), &["other", "paid", "other"]).await;
+    let mut consumer =
+        Consumer::join_as(&broker, "c", "paid", 1, json!({"consumeType": "CONSUME_ACTIVELY"})).await;
+    let mut producer = broker.connect().await;
+    let commit = async |offset| {
+        let queue = [("consumerGroup", "G"), ("topic", "T"), ("queueId", "0")];
+        let update = [&queue[..], &[("commitOffset", offset)]].concat();
+        let mut wire = broker.connect().await;
+        wire.oneway(RequestCode::UPDATE_CONSUMER_OFFSET, &update, b"").await;
+        wire.call(RequestCode::QUERY_CONSUMER_OFFSET, &queue, b"").await.field("offset").to_owned()
+    };
+
+    assert_eq!(consumer.read("T", 0).await, got(&["paid"], 3));
+    assert_eq!([commit("1").await, commit("2").await], ["1", "3"]);
+
+    producer.put("T", "other", "TAGS\u{1}other\u{2}").await;
+    assert_eq!(consumer.read("T", 3).await, got(&[], 4));
+    assert_eq!(commit("2").await, "4");
+
+    producer.put("T", "paid", "TAGS\u{1}paid\u{2}").await;
+    assert_eq!(consumer.read("T", 4).await, got(&["paid"], 5));
+    assert_eq!([commit("2").await, commit("5").await], ["4", "5"]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -277,6 +330,10 @@ async fn a_filter_that_cannot_mean_what_it_says_is_rejected() {
     let mut wire = broker.connect().await;
     for (kind, expression, remedy) in [
         ("TAG", "amount > 100", "subscribe with an SQL92 selector"),
+        ("TAG", "amount>100", "subscribe with an SQL92 selector"),
+        ("TAG", "region LIKE 'E%'", "subscribe with an SQL92 selector"),
+        ("TAG", "paid&&refunded", "separate tags with ||"),
+        ("TAG", "paid or refunded", "separate tags with ||"),
         ("TAG", "paid | refunded", "separate tags with ||"),
         ("TAG", "paid|refunded", "separate tags with ||"),
         ("TAG", "paid || *", "must stand alone"),
@@ -288,7 +345,10 @@ async fn a_filter_that_cannot_mean_what_it_says_is_rejected() {
         assert_eq!(response.code, ResponseCode::SUBSCRIPTION_PARSE_FAILED, "{expression}");
         assert!(response.remark.contains(remedy), "{response:?}");
     }
-    assert_eq!(bodies(&wire.pull("T", "0", "a b || type=order", "0").await), ["a b", "type=order"]);
+    assert_eq!(
+        bodies(&wire.pull("T", "0", "a b || type=order || new>paid", "0").await),
+        ["a b", "type=order"]
+    );
 
     wire.put("T", "large", "amount\u{1}150.50\u{2}").await;
     let fields = [pull_fields("T", "0", "amount > 100", "0"), vec![("expressionType", "SQL92")]].concat();

@@ -184,12 +184,25 @@ async fn the_lock_of_a_killed_consumer_ends_when_that_consumer_must_have_stopped
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn retries_that_only_pull_consumers_remain_for_become_dead_letters() {
+    check_unread_retries("CONSUME_ACTIVELY", "CLUSTERING").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn retries_that_only_broadcasting_consumers_remain_for_become_dead_letters() {
+    check_unread_retries("CONSUME_PASSIVELY", "BROADCASTING").await;
+}
+
+async fn check_unread_retries(consume_type: &str, model: &str) {
     let dir = tempfile::tempdir().unwrap();
     let server = Unflushed::start(dir.path(), &[("flushDiskType", "ASYNC_FLUSH")]).await;
     let mut wire = server.connect().await;
     wire.create_topic("T", "1", "6").await;
-    let consumer =
-        json!({"groupName": "G", "consumeType": "CONSUME_ACTIVELY", "subscriptionDataSet": [{"topic": "T"}]});
+    let consumer = json!({
+        "groupName": "G",
+        "consumeType": consume_type,
+        "messageModel": model,
+        "subscriptionDataSet": [{"topic": "T"}],
+    });
     let heartbeat = json!({"clientID": "c", "consumerDataSet": [consumer]}).to_string();
     wire.call(RequestCode::HEART_BEAT, &[], heartbeat.as_bytes()).await;
     wire.put("%RETRY%G", "failed", "RETRY_TOPIC\u{1}T\u{2}").await;
@@ -231,4 +244,25 @@ async fn a_running_broadcasting_consumer_reads_a_new_queue_from_its_start() {
     };
     assert_eq!([end(&mut consumer.wire, "0").await, end(&mut consumer.wire, "1").await], ["1", "0"]);
     assert_eq!(end(&mut producer, "1").await, "1");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_group_that_changes_to_broadcasting_gets_its_recent_backlog() {
+    for (new_topic_ms, expected) in [("86400000", "1"), ("1", "2")] {
+        let dir = tempfile::tempdir().unwrap();
+        let broker = Running::start(dir.path(), &[("newTopicMillis", new_topic_ms)]).await;
+        let mut wire = broker.connect().await;
+        for body in ["consumed", "unread"] {
+            wire.put("T", body, "").await;
+        }
+        let queue = [("consumerGroup", "G"), ("topic", "T"), ("queueId", "0"), ("commitOffset", "1")];
+        wire.call(RequestCode::UPDATE_CONSUMER_OFFSET, &queue, b"").await;
+        let sent_ms = now_ms();
+        until("some milliseconds are over", || now_ms() > sent_ms + 20).await;
+
+        let mut consumer =
+            Consumer::join_as(&broker, "c", "*", 1, json!({"messageModel": "BROADCASTING"})).await;
+        let start = consumer.wire.call(RequestCode::GET_MAX_OFFSET, &queue, b"").await;
+        assert_eq!(start.field("offset"), expected);
+    }
 }

@@ -286,6 +286,30 @@ async fn report(wire: &mut Wire, subscriptions: serde_json::Value) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_consumer_that_outlives_its_cluster_is_moved_back_before_its_first_heartbeat() {
+    let (_dir, _broker, mut wire) = started(4).await;
+    wire.send(RequestCode::PULL_MESSAGE, &by_version("2", "1"), b"").await;
+    report(&mut wire, subscription("TAG", "*", 1)).await;
+
+    let moved = wire.response().await;
+    assert_eq!((moved.code, moved.field("nextBeginOffset")), (ResponseCode::PULL_OFFSET_MOVED, "0"));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_consumer_gets_no_retry_before_its_first_heartbeat() {
+    let (_dir, _broker, mut wire) = started(1).await;
+    wire.create_topic("%RETRY%G", "1", "6").await;
+    wire.put("%RETRY%G", "failed", "RETRY_TOPIC\u{1}Other\u{2}").await;
+
+    let pull = with(with(by_version("0", "1"), "topic", "%RETRY%G"), "suspendTimeoutMillis", "100");
+    wire.send(RequestCode::PULL_MESSAGE, &pull, b"").await;
+    report(&mut wire, serde_json::json!([{ "topic": "%RETRY%G", "subString": "*", "subVersion": 1 }])).await;
+
+    let held = wire.response().await;
+    assert_eq!((held.code, held.field("nextBeginOffset")), (ResponseCode::PULL_NOT_FOUND, "0"));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_pull_with_a_newer_subscription_than_the_heartbeat_uses_the_newer_filter() {
     let (_dir, _broker, mut wire) = started(4).await;
     let consumer =
@@ -305,6 +329,8 @@ async fn a_pull_with_a_newer_subscription_than_the_heartbeat_uses_the_newer_filt
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn pulls_without_a_heartbeat_share_a_request_for_the_subscription() {
     let (_dir, _broker, mut wire) = started(4).await;
+    let commit = [("consumerGroup", "G"), ("topic", "T"), ("queueId", "0"), ("commitOffset", "2")];
+    wire.call(RequestCode::UPDATE_CONSUMER_OFFSET, &commit, b"").await;
     let expression = "TAGS = 'odd'";
     wire.queue(RequestCode::PULL_MESSAGE, &by_version("2", "1"), b"", false);
     wire.queue(RequestCode::PULL_MESSAGE, &by_version("2", "1"), b"", false);

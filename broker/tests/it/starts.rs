@@ -11,7 +11,8 @@ use protocol::message::NewRecord;
 use store::Batch;
 use tempfile::TempDir;
 
-use crate::support::{Unflushed, Wire, until};
+use crate::filters::pop_fields;
+use crate::support::{Unflushed, Wire, until, with};
 
 const HOUR_MS: i64 = 3_600_000;
 const WEEK_MS: i64 = 7 * 24 * HOUR_MS;
@@ -111,16 +112,7 @@ impl Site {
     }
 
     async fn pop(&mut self, group: &str, init_mode: &str) -> Vec<(i64, String)> {
-        let fields = [
-            ("consumerGroup", group),
-            ("topic", "T"),
-            ("queueId", "-1"),
-            ("maxMsgNums", "32"),
-            ("invisibleTime", "60000"),
-            ("pollTime", "0"),
-            ("bornTime", "0"),
-            ("initMode", init_mode),
-        ];
+        let fields = with(with(pop_fields("*"), "consumerGroup", group), "initMode", init_mode);
         self.wire.call(RequestCode::POP_MESSAGE, &fields, b"").await.messages()
     }
 

@@ -72,8 +72,8 @@ struct Consumers {
     message_model: MessageModel,
     from_where: ConsumeFromWhere,
     filters: GroupFilters,
-    /// The first heartbeat, or else the last one of a member that is no pull consumer.
-    pulling_since: Instant,
+    /// The first heartbeat, or else the last one of a member that reads retries.
+    without_retries_since: Instant,
     members: Members,
     /// Built on demand, once for all members. `None` after they have changed.
     list: Option<Arc<ConsumerList>>,
@@ -305,22 +305,22 @@ impl Clients {
         inner.consumers.get(group).is_some_and(|c| c.is_pushed() && c.filters.newest(topic).is_some())
     }
 
-    /// Returns since when a connection has had a broadcasting consumer of a topic.
-    pub fn broadcasting_since(&self, connection: u64, topic: &str) -> Option<Instant> {
+    /// Returns the groups in which a connection has a broadcasting consumer of a topic, and since when.
+    pub fn broadcasters(&self, connection: u64, topic: &str) -> Vec<(String, Instant)> {
         let inner = self.inner.lock();
-        let (groups, _) = inner.of_connection.get(&connection)?;
-        let members = groups.iter().filter_map(|group| inner.consumers.get(group)?.members.get(&connection));
-        members
-            .filter(|member| member.is_broadcasting && member.filter(topic).is_some())
-            .map(|member| member.joined)
-            .min()
+        let groups = inner.of_connection.get(&connection).into_iter().flat_map(|(groups, _)| groups);
+        let broadcaster = |group: &String| {
+            let member = inner.consumers.get(group)?.members.get(&connection)?;
+            (member.is_broadcasting && member.filter(topic).is_some()).then(|| (group.clone(), member.joined))
+        };
+        groups.filter_map(broadcaster).collect()
     }
 
-    /// Returns since when a connected group has had only pull consumers in clustering mode.
-    pub fn only_pulling_since(&self, group: &str) -> Option<Instant> {
+    /// Returns since when a connected group has had only pull consumers and broadcasting ones, which read no retries.
+    pub fn without_retries_since(&self, group: &str) -> Option<Instant> {
         self.with_all(|[direct, proxied]| {
             let consumers = direct.consumers.get(group).filter(|_| !proxied.consumers.contains_key(group))?;
-            (consumers.message_model == MessageModel::Clustering).then_some(consumers.pulling_since)
+            Some(consumers.without_retries_since)
         })
     }
 
@@ -338,6 +338,14 @@ impl Clients {
     /// application has set.
     pub fn has_pull_consumers(&self, group: &str) -> bool {
         self.inner.lock().consumers.get(group).is_some_and(|c| c.consume_type == ConsumeType::ConsumeActively)
+    }
+
+    /// Returns whether a connection has a pull consumer that shares the queues of a topic with the rest of its group.
+    pub fn is_pull_subscriber(&self, connection: u64, group: &str, topic: &str) -> bool {
+        let inner = self.inner.lock();
+        let pulling = inner.consumers.get(group).filter(|c| c.consume_type == ConsumeType::ConsumeActively);
+        let member = pulling.and_then(|c| c.members.get(&connection));
+        member.is_some_and(|member| !member.is_broadcasting && member.filter(topic).is_some())
     }
 
     /// Returns the model of a connected group.

@@ -1,4 +1,4 @@
-//! Queue locks for ordered consumption: one client per group holds a queue until 60 s after its last renewal. See
+//! Queue locks for ordered consumption: one client per group holds a queue until it can no longer be processing it. See
 //! "Locks" in docs/internals/protocol.md.
 
 use std::collections::HashMap;

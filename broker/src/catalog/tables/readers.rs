@@ -3,6 +3,7 @@
 
 use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
@@ -40,6 +41,8 @@ pub struct Reader {
     /// Whether its consumer had unfinished messages at the last offset reset, and was not told to drop them.
     pub has_stale_buffer: AtomicBool,
     stop: Mutex<Option<Stop>>,
+    /// The offset and the time of [`Reader::unmoved_ms`].
+    unmoved: Mutex<Option<(u64, i64)>>,
     /// The connection of the latest pull.
     pub connection: AtomicU64,
     pub filter: Mutex<LastFilter>,
@@ -50,6 +53,10 @@ pub struct Reader {
 pub struct LastFilter {
     checksum: u32,
     pub recorded_ms: i64,
+    /// The offsets after the last delivered message that it does not select.
+    unselected: Range<u64>,
+    /// The last result of [`LastFilter::skip_unselected`]. A consumer repeats that commit until it has processed a message.
+    skipped: Range<u64>,
 }
 
 /// A filter as a request has it.
@@ -73,10 +80,27 @@ impl LastFilter {
         let checksum = crc32fast::hash(filter.expression.as_bytes()) ^ filter.kind.len() as u32;
         let is_due =
             checksum != self.checksum || !(0..FILTER_REFRESH_MS).contains(&(now_ms - self.recorded_ms));
+        if checksum != self.checksum {
+            *self = LastFilter { checksum, ..LastFilter::default() };
+        }
         if is_due {
-            *self = LastFilter { checksum, recorded_ms: now_ms };
+            self.recorded_ms = now_ms;
         }
         is_due
+    }
+
+    /// Records the offsets at the end of a read that it does not select.
+    pub fn on_unselected(&mut self, offsets: Range<u64>) {
+        let start = if self.unselected.end == offsets.start { self.unselected.start } else { offsets.start };
+        self.unselected = start..offsets.end;
+    }
+
+    /// Returns the first offset from `offset` on that it may select.
+    pub fn skip_unselected(&mut self, offset: u64) -> u64 {
+        if self.unselected.contains(&offset) {
+            self.skipped = offset..self.unselected.end;
+        }
+        if self.skipped.contains(&offset) { self.skipped.end } else { offset }
     }
 }
 
@@ -84,6 +108,8 @@ impl LastFilter {
 struct Stop {
     offset: u64,
     time_ms: i64,
+    /// Since when the consumer has kept stopping, at this message or at earlier ones.
+    since_ms: i64,
     /// Where it may continue, because the messages before have become dead letters.
     next: Option<u64>,
 }
@@ -93,7 +119,10 @@ impl Reader {
     pub fn on_stop(&self, offset: u64, now_ms: i64) -> Option<u64> {
         let mut stop = self.stop.lock();
         let next = stop.as_ref().filter(|stop| stop.offset == offset).and_then(|stop| stop.next);
-        *stop = Some(Stop { offset, time_ms: now_ms, next });
+        let recent = stop.as_ref().filter(|stop| now_ms - stop.time_ms < STOP_REFRESH_MS);
+        let since_ms = recent.map_or(now_ms, |stop| stop.since_ms);
+
+        *stop = Some(Stop { offset, time_ms: now_ms, since_ms, next });
         next
     }
 
@@ -104,11 +133,23 @@ impl Reader {
         stop.as_ref().filter(is_current).map(|stop| stop.offset)
     }
 
+    /// Returns since when its consumer has kept stopping.
+    pub fn stopping_since_ms(&self) -> Option<i64> {
+        self.stop.lock().as_ref().map(|stop| stop.since_ms)
+    }
+
     /// Lets a consumer that has stopped at `offset` continue at `next`.
     pub fn release(&self, offset: u64, next: u64) {
         if let Some(stop) = self.stop.lock().as_mut().filter(|stop| stop.offset == offset) {
             stop.next = Some(next);
         }
+    }
+
+    /// Returns for how long every call has had this committed offset.
+    pub fn unmoved_ms(&self, committed: u64, now_ms: i64) -> i64 {
+        let mut unmoved = self.unmoved.lock();
+        unmoved.take_if(|(offset, _)| *offset != committed);
+        now_ms - unmoved.get_or_insert((committed, now_ms)).1
     }
 
     /// Returns the first offset that was never delivered.
@@ -125,6 +166,8 @@ impl Reader {
     pub fn rewind(&self, offset: u64) {
         self.delivered_to.fetch_min(offset, Relaxed);
         self.skipped_to.fetch_min(offset, Relaxed);
+        *self.filter.lock() = LastFilter::default();
+        *self.unmoved.lock() = None;
     }
 }
 
@@ -155,6 +198,7 @@ impl Readers {
             skipped_to: AtomicU64::new(0),
             has_stale_buffer: AtomicBool::new(false),
             stop: Mutex::default(),
+            unmoved: Mutex::default(),
             connection: AtomicU64::new(0),
             filter: Mutex::default(),
         });

@@ -1,4 +1,4 @@
-//! The orderly groups that are reading a topic from before a move of its keys, and how far they are in the whole cluster.
+//! The groups that are reading a topic in order from before a move of its keys, and how far they are in the whole cluster.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};

@@ -150,9 +150,15 @@ impl Subscriptions {
         self.has_moves.load(Relaxed)
     }
 
-    /// Returns the moves of a topic's keys, oldest first.
-    pub fn key_moves(&self, topic: &str) -> Vec<KeyMove> {
-        if self.has_moves() { self.order_facts(topic).moves } else { Vec::new() }
+    /// Returns the wanted moves of a topic's keys, oldest first.
+    pub fn key_moves(&self, topic: &str, is_wanted: impl Fn(&KeyMove) -> bool) -> Vec<KeyMove> {
+        if !self.has_moves() {
+            return Vec::new();
+        }
+
+        let inner = self.inner.lock();
+        let moves = inner.order_facts(topic).into_iter().flat_map(|facts| &facts.moves);
+        moves.filter(|moved| is_wanted(moved)).cloned().collect()
     }
 
     /// Changes the [`Subscriptions::order_facts`] of a topic.
@@ -653,7 +659,7 @@ mod tests {
 
         let moved = KeyMove { revision: 2, closed: 2..4, closed_at: 900, opened: 0..1, opened_at: 700 };
         assert_eq!(
-            (table.order_facts("T").delayed_until_ms, table.key_moves("T")),
+            (table.order_facts("T").delayed_until_ms, table.key_moves("T", |_| true)),
             (1_800_000_005_000, vec![moved])
         );
     }

@@ -5,7 +5,7 @@
 //! |---|---|
 //! | has a consumer that subscribes to `%RETRY%GROUP` | there, from the topics that it subscribes to and does not pop |
 //! | has none, and pops a topic | from there to the POP retry topics |
-//! | has only pull consumers, which read no retries | to its dead-letter topic |
+//! | has only pull or broadcasting consumers, which read no retries | to its dead-letter topic |
 //! | has push consumers, but none for a retry's topic | likewise, one by one |
 //!
 //! The source's offset advances only when the copies are durable, so a crash can repeat a retry but not lose it.
@@ -106,7 +106,7 @@ pub fn copy_all(context: &ConsumptionContext, generation: RoleGeneration, now: I
         |group: &str| context.clients.subscription(group, &retry_topic(group)).flatten().is_some();
 
     let reads_no_retries = |group: &str| {
-        context.clients.only_pulling_since(group).is_some_and(|since| since + UNREADABLE_TIME <= now)
+        context.clients.without_retries_since(group).is_some_and(|since| since + UNREADABLE_TIME <= now)
             && !reads_pull_retries(group)
             && !context.readers.has_topic(group, &retry_topic(group))
     };
@@ -199,16 +199,21 @@ impl Mover<'_> {
     /// Copies the retries before which a push consumer has stopped, if the group no longer subscribes to their topics.
     fn copy_unsubscribed(&self, queue: Arc<Queue>, now: Instant) -> Result<Option<Moved>, ResponseError> {
         let Mover { context, group, .. } = *self;
-        let reader = read_history::reader(context, group, &queue);
-        let Some(first) = reader.and_then(|reader| reader.stopped_at(now_ms())) else { return Ok(None) };
+        let Some(reader) = read_history::reader(context, group, &queue) else { return Ok(None) };
+        let wait = (Instant::now() + UNREADABLE_TIME).saturating_duration_since(now);
+        let is_old = |time_ms: i64| time_ms + wait.as_millis() as i64 <= now_ms();
+
+        // An old retry may only just have met a consumer that lacks its topic.
+        let stopped_at =
+            reader.stopped_at(now_ms()).filter(|_| reader.stopping_since_ms().is_some_and(is_old));
+        let Some(first) = stopped_at else { return Ok(None) };
 
         let mut bytes = Vec::new();
         let Read::Records(read) = self.read(&queue, first, &mut bytes)? else { return Ok(None) };
         let records = read.decode(&bytes)?;
 
-        let wait = (Instant::now() + UNREADABLE_TIME).saturating_duration_since(now);
         let is_unsubscribed = |record: &&Record<'_>| {
-            record.store_timestamp + wait.as_millis() as i64 <= now_ms()
+            is_old(record.store_timestamp)
                 && !context.clients.has_subscriber(group, retry::original_topic(record, group))
         };
         let dead = Vec::from_iter(records.iter().map(|(record, _)| record).take_while(is_unsubscribed));

@@ -1,6 +1,7 @@
-//! Keeps the order of moved keys for an orderly group that reads from before the move, as after an offset reset. It gets
+//! Keeps the order of moved keys for a group that reads in order from before the move, as after an offset reset. It gets
 //! a key's new queue only when it has consumed the old one, which may be on another broker group.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use client::survey;
@@ -9,19 +10,29 @@ use protocol::bodies::subscriptions::KeyMove;
 use store::Queue;
 use tokio::time::sleep;
 
+use super::cold::{self, Miss};
+use crate::base::clock::now_ms;
 use crate::catalog::state::Catalog;
 use crate::log::peers::Peers;
 
 /// Time between two questions to the other masters.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// A pull consumer that has fetched an old queue, and whose offset stands still for this long, keeps its offsets itself.
+const COMMIT_TIMEOUT_MS: i64 = 60_000;
 
-/// Returns the offset before which an orderly group's read from `from` must end for now, if any.
-pub fn limit(catalog: &Catalog, group: &str, queue: &Queue, from: u64) -> Option<u64> {
-    let moves = catalog.offsets.subscriptions.key_moves(&queue.topic);
-    let first_offsets = moves
-        .iter()
-        .filter(|moved| moved.opened.contains(&queue.id))
-        .map(|moved| (moved.revision, queue.offset_at(moved.opened_at)));
+/// Returns the offset before which a group's read from `from` must end for now, if any.
+pub fn limit(catalog: &Catalog, group: &str, queue: &Arc<Queue>, from: u64) -> Option<u64> {
+    let first_offset = |physical| match offset_at(catalog, queue, from, physical) {
+        Ok(first) => first,
+        Err(Miss::Pending) => from,
+        // The read reports the failure.
+        Err(_) => u64::MAX,
+    };
+    let moves =
+        catalog.offsets.subscriptions.key_moves(&queue.topic, |moved| moved.opened.contains(&queue.id));
+    let near =
+        moves.iter().filter(|moved| from < queue.next() && !queue.is_segment_after(from, moved.opened_at));
+    let first_offsets = near.map(|moved| (moved.revision, first_offset(moved.opened_at)));
     let mut ahead = first_offsets.filter(|(_, first)| (from..queue.next()).contains(first)).peekable();
     ahead.peek()?;
 
@@ -35,12 +46,41 @@ pub fn first_unread(catalog: &Catalog, group: &str, topic: &str) -> Option<u32> 
     let is_unread = |moved: &&KeyMove| {
         let mut queues =
             moved.closed.clone().filter(|id| *id < readable).filter_map(|id| catalog.store.queue(topic, id));
-        queues.any(|queue| {
-            let committed = catalog.offsets.get(group, topic, queue.id.cast_signed()).unwrap_or(0);
-            committed < queue.offset_at(moved.closed_at).cast_signed()
-        })
+        queues.any(|queue| !has_consumed(catalog, group, &queue, moved.closed_at))
     };
-    catalog.offsets.subscriptions.key_moves(topic).iter().find(is_unread).map(|moved| moved.revision)
+    let moves = catalog.offsets.subscriptions.key_moves(topic, |moved| !moved.closed.is_empty());
+    moves.iter().find(is_unread).map(|moved| moved.revision)
+}
+
+/// Returns whether a group has consumed a queue's messages before a physical offset.
+fn has_consumed(catalog: &Catalog, group: &str, queue: &Arc<Queue>, physical: u64) -> bool {
+    let is_past = |offset| offset_at(catalog, queue, offset, physical).is_ok_and(|end| offset >= end);
+    let committed = catalog.offsets.get(group, &queue.topic, queue.id.cast_signed());
+    let committed = committed.unwrap_or(0).max(0).cast_unsigned();
+    if is_past(committed) {
+        return true;
+    }
+
+    let reader = catalog.readers.get(group, queue, catalog.store.role_generation());
+    reader.is_some_and(|reader| {
+        catalog.clients.has_pull_consumers(group)
+            && is_past(reader.delivered_to())
+            && reader.unmoved_ms(committed, now_ms()) >= COMMIT_TIMEOUT_MS
+    })
+}
+
+/// Returns the queue offset of the first message from a physical offset on. If that is in the archive, the result is only
+/// exact for a read from `from`: it is not before `from`, and can be too high if that read does not reach it.
+fn offset_at(catalog: &Catalog, queue: &Arc<Queue>, from: u64, physical: u64) -> Result<u64, Miss> {
+    let local = queue.offset_at(physical);
+    if from >= local || local > queue.bounds().0 {
+        return Ok(local);
+    }
+
+    let Some(block) = cold::records(catalog, queue, from, local)? else { return Ok(local) };
+    let mut records = cold::decode_all(&block.bytes).map(|(record, _)| record);
+    let first = records.find(|record| record.physical_offset.cast_unsigned() >= physical);
+    Ok(first.map_or(local, |record| record.queue_offset.cast_unsigned()))
 }
 
 /// Finds out how far the groups are that [`limit`] is asked about, until it is cancelled.

@@ -139,11 +139,11 @@ impl<'a> QueueReader<'a> {
         entries: &mut Vec<Entry>,
         out: &mut Vec<u8>,
     ) -> Result<Read, ResponseError> {
-        if query.from < self.min {
-            return self.read_archived(&mut header, query, out);
-        }
         if query.from >= self.max {
             return Ok(Read::End);
+        }
+        if query.from < self.min {
+            return self.read_archived(&mut header, query, out);
         }
 
         entries.clear();
@@ -258,7 +258,7 @@ impl<'a> QueueReader<'a> {
             other => return self.without_archived(other),
         };
 
-        let (records, chosen) = select::archived(&block, query);
+        let (records, chosen) = select::archived(&block, query, self.max);
         let bytes = query.room.used_bytes + chosen.iter().map(|record| record.len()).sum::<usize>();
         if !self.reserve(bytes) {
             return Ok(Read::NoMemory(bytes));

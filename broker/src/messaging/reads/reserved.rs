@@ -78,6 +78,11 @@ impl Reserved {
         })
     }
 
+    /// Returns what is reserved for a consumer whose other subscriptions are not known yet.
+    pub fn everything() -> Reserved {
+        Reserved { own: Vec::new(), others: vec![(None, Selector::ALL)], has_any_origin: true }
+    }
+
     pub fn contains(&self, record: &Record<'_>) -> bool {
         let origin = properties::get(record.properties, names::RETRY_TOPIC).filter(|topic| !topic.is_empty());
         let applies = |topic: &Option<String>| topic.is_none() || topic.as_deref() == origin;

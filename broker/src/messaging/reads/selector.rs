@@ -161,13 +161,14 @@ pub fn read(
 /// Rejects a filter whose author cannot have meant tags. It would skip the messages that they want.
 fn check_tags(expression: &str) -> Result<(), ResponseError> {
     for tag in expression.split("||").map(str::trim) {
-        let is_phrase = tag.contains([' ', '\'']);
+        // `type=order` and `new>paid` are plausible tags.
+        let compares_number = tag.contains(['<', '>']) && tag.ends_with(|last: char| last.is_ascii_digit());
+        let may_be_condition = compares_number || tag.contains([' ', '\'']);
         let remedy = if tag == "*" {
             "must stand alone"
-        } else if is_phrase && Program::compile(tag).is_ok() {
+        } else if tag.contains(" LIKE '") || (may_be_condition && Program::compile(tag).is_ok()) {
             "is a condition, not a tag; subscribe with an SQL92 selector, such as MessageSelector.bySql"
-        } else if tag.contains('|') || (is_phrase && tag.split(' ').any(|word| ["&&", "OR"].contains(&word)))
-        {
+        } else if ["|", "&&", " OR ", " or "].iter().any(|separator| tag.contains(separator)) {
             "is not one tag; separate tags with ||"
         } else {
             continue;

@@ -14,6 +14,7 @@ use crate::base::clock::{blocking, now_ms};
 use crate::base::error::{Medium, ResponseError};
 use crate::catalog::tables::topics::MAX_QUEUES;
 use crate::log::writes::acks::AckCondition;
+use crate::messaging::reads::cold;
 use crate::messaging::subscriptions::{deleted_unread, new_group, read_history, start_time};
 use crate::server::broker::Broker;
 
@@ -72,7 +73,7 @@ pub fn check_first_position(broker: &Broker, group: &str, queue: &Queue, offset:
     let id = queue.id.cast_signed();
     let is_foreign =
         broker.readers.take_unasked(group, queue) || broker.offsets.get(group, &queue.topic, id).is_none();
-    if !is_foreign || !broker.clients.has_push_subscription(group, &queue.topic) {
+    if !is_foreign {
         return;
     }
 
@@ -205,6 +206,20 @@ fn not_found(remark: &str) -> ResponseError {
     ResponseError::new(ResponseCode::QUERY_NOT_FOUND, remark)
 }
 
+/// Returns the offset to store for a pull consumer. A lite pull consumer commits only the end of its last message, and the
+/// unselected messages after it would hold the log and every drain.
+fn extend_commit(broker: &Broker, group: &str, queue: &Queue, offset: i64) -> i64 {
+    let reader = read_history::reader(broker, group, queue);
+    let extended = reader.map(|reader| reader.filter.lock().skip_unselected(offset.cast_unsigned()));
+    let extended = extended.map_or(offset, u64::cast_signed);
+
+    // An earlier master may have extended it, and deleted those messages. They must not count as lost.
+    let min = queue.bounds().0.cast_signed();
+    let is_deleted = extended < min && !cold::covers(broker, &queue.topic);
+    let stored = broker.offsets.get(group, &queue.topic, queue.id.cast_signed()).filter(|_| is_deleted);
+    stored.map_or(extended, |stored| stored.clamp(extended, min))
+}
+
 /// Commits a group's offset. With synchronous flush, a two-way request is acknowledged only once it is on the disk. In
 /// controller mode it also waits for replication, so that the next master has the offset.
 /// `start_age_ms` is a Gantry extension: how long ago a group that is new here started.
@@ -243,10 +258,14 @@ pub fn update(
         broker.readers.on_unasked_commit(&r.consumer_group, &queue);
     }
 
+    let mut offset = r.commit_offset;
     if let Some(queue) = broker.store.queue(&r.topic, r.queue_id as u32) {
-        read_history::on_position(broker, &r.consumer_group, &queue, r.commit_offset);
+        read_history::on_position(broker, &r.consumer_group, &queue, offset);
+        if caller.oneway && broker.clients.has_pull_consumers(&r.consumer_group) {
+            offset = extend_commit(broker, &r.consumer_group, &queue, offset);
+        }
     }
-    broker.commit_offset(&r.consumer_group, &r.topic, r.queue_id, r.commit_offset)?;
+    broker.commit_offset(&r.consumer_group, &r.topic, r.queue_id, offset)?;
     if caller.oneway {
         return Ok(None);
     }

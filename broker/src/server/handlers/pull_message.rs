@@ -87,7 +87,7 @@ pub fn prepare(broker: &Broker, connection: u64, request: &PullMessage<'_>) -> R
     let subscription = find_subscription(broker, connection, request, group.consume_broadcast_enable)?;
     let filter = match &subscription {
         Subscription::Registered(filter) => filter.text(),
-        Subscription::Reported(data) => {
+        Subscription::Reported { data, .. } => {
             FilterText { kind: &data.expression_type, expression: &data.sub_string }
         }
         Subscription::Carried => FilterText {
@@ -99,7 +99,7 @@ pub fn prepare(broker: &Broker, connection: u64, request: &PullMessage<'_>) -> R
     let sharing = if !selector.is_all() {
         Sharing::Filtered(filter.digest())
     } else if request.topic.strip_prefix(RETRY_PREFIX) == Some(group_name) {
-        Sharing::Retries
+        Sharing::Retries { is_reported: matches!(subscription, Subscription::Reported { .. }) }
     } else {
         Sharing::Unfiltered
     };
@@ -108,7 +108,12 @@ pub fn prepare(broker: &Broker, connection: u64, request: &PullMessage<'_>) -> R
         .then_some(request.commit_offset);
     let start = PullStart { connection, offset: request.queue_offset.max(commit.unwrap_or(0)), filter };
     let reader = read_history::on_pull(broker, group_name, &queue, &start, || {
-        if !matches!(subscription, Subscription::Carried) && start.offset > 0 {
+        let shares_offsets = match subscription {
+            Subscription::Carried => false,
+            Subscription::Registered(_) => broker.clients.has_push_subscription(group_name, &request.topic),
+            Subscription::Reported { is_broadcasting, .. } => !is_broadcasting,
+        };
+        if shares_offsets && start.offset > 0 {
             consumer_offset::check_first_position(broker, group_name, &queue, start.offset);
         }
     });
@@ -209,7 +214,7 @@ enum Subscription {
     /// From its consumer's heartbeat.
     Registered(Arc<Filter>),
     /// From its consumer's response to an inquiry.
-    Reported(Box<SubscriptionData>),
+    Reported { data: Box<SubscriptionData>, is_broadcasting: bool },
 }
 
 fn find_subscription(
@@ -223,14 +228,14 @@ fn find_subscription(
     }
 
     let group = &*request.consumer_group;
-    let (subscription, is_broadcasting) = match registered_filter(broker, connection, request) {
-        Ok(filter) => (
-            Subscription::Registered(filter),
-            !broadcast_allowed && broker.clients.is_broadcasting(connection, group),
-        ),
-        Err(error) => reported_subscription(broker, connection, request).ok_or(error)?,
+    let subscription = registered_filter(broker, connection, request)
+        .map(Subscription::Registered)
+        .or_else(|error| reported_subscription(broker, connection, request).ok_or(error))?;
+    let is_broadcasting = || match subscription {
+        Subscription::Reported { is_broadcasting, .. } => is_broadcasting,
+        _ => broker.clients.is_broadcasting(connection, group),
     };
-    if is_broadcasting && !broadcast_allowed {
+    if !broadcast_allowed && is_broadcasting() {
         let remark = format!("the consumer group[{group}] can not consume by broadcast way");
         return Err(ResponseError::no_permission(remark));
     }
@@ -263,19 +268,18 @@ fn registered_filter(
     Ok(own.filter)
 }
 
-/// Returns the subscription that the consumer reported on request, unless it is older than the pull's, and whether the
-/// consumer broadcasts.
+/// Returns the subscription that the consumer reported on request, unless it is older than the pull's.
 #[cold]
 fn reported_subscription(
     broker: &Broker,
     connection: u64,
     request: &PullMessage<'_>,
-) -> Option<(Subscription, bool)> {
+) -> Option<Subscription> {
     let inquiry = broker.inquiries.answered(connection, &request.consumer_group)?;
     let report = inquiry.report()?;
     let is_current =
         |one: &&SubscriptionData| one.topic == request.topic && one.sub_version >= request.sub_version;
     let reported = report.subscriptions.iter().find(is_current)?.clone();
     broker.clients.on_reported(connection, &request.consumer_group, &reported).ok()?;
-    Some((Subscription::Reported(Box::new(reported)), report.is_broadcasting))
+    Some(Subscription::Reported { data: Box::new(reported), is_broadcasting: report.is_broadcasting })
 }

@@ -26,21 +26,37 @@ pub fn max(broker: &Broker, r: &QueueBound<'_>) -> OffsetReply {
 }
 
 /// Like [`max`], except for a consumer that is choosing its start: a new pull consumer (see
-/// [`crate::catalog::tables::open_starts`]), or a broadcasting one that has found a new queue.
+/// [`crate::catalog::tables::open_starts`]), or a broadcasting one.
 pub fn max_for(broker: &Broker, connection: u64, r: &QueueBound<'_>) -> OffsetReply {
     let start = find(broker, &r.topic, r.queue_id).and_then(|queue| {
         let start = broker.open_starts.take(connection, &queue, Instant::now());
-        start.or_else(|| is_new_to_broadcast(broker, connection, &queue).then_some(0))
+        start.or_else(|| {
+            let broadcasters = broker.clients.broadcasters(connection, &queue.topic);
+            broadcasters
+                .iter()
+                .filter_map(|(group, joined)| broadcast_start(broker, group, *joined, &queue))
+                .min()
+        })
     });
     start.map_or_else(|| max(broker, r), |offset| OffsetReply { offset: offset as i64 })
 }
 
-/// Returns whether a queue has just got its first message, while a broadcasting consumer on this connection was running.
-/// Producers may find a new queue up to a minute before consumers do.
-fn is_new_to_broadcast(broker: &Broker, connection: u64, queue: &Queue) -> bool {
-    let Some(since) = broker.clients.broadcasting_since(connection, &queue.topic) else { return false };
-    let since_ms = broker.store.now_ms() - since.elapsed().min(DISCOVERY_TIME).as_millis() as i64;
-    blocking(|| broker.store.offset_at_or_after(queue, since_ms)).is_ok_and(|offset| offset == 0)
+/// Returns where a broadcasting consumer that has joined at a time must start, if that is not the end of the queue.
+fn broadcast_start(broker: &Broker, group: &str, joined: Instant, queue: &Queue) -> Option<u64> {
+    let offset_since = |age: Duration| {
+        let time_ms = broker.store.now_ms() - age.as_millis() as i64;
+        blocking(|| broker.store.offset_at_or_after(queue, time_ms)).ok()
+    };
+
+    // Producers may find a new queue up to a minute before consumers do.
+    if offset_since(joined.elapsed().min(DISCOVERY_TIME)) == Some(0) {
+        return Some(0);
+    }
+
+    // The group has changed from clustering. Its offset never moves again, so later instances must not start there for ever.
+    let committed = broker.offsets.get(group, &queue.topic, queue.id.cast_signed());
+    let committed = u64::try_from(committed.filter(|_| joined.elapsed() < DISCOVERY_TIME)?).ok()?;
+    (offset_since(broker.config.new_topic_time)?..queue.bounds().1).contains(&committed).then_some(committed)
 }
 
 /// Returns the offset of the first message of a queue.

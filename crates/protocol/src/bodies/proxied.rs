@@ -16,6 +16,9 @@ pub struct ProxiedClients {
     pub joined: Vec<ProxiedClient>,
     /// Client ids.
     pub left: Vec<String>,
+    /// Those of `left` that have only lost their telemetry stream. They may still receive.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub disconnected: Vec<String>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -124,6 +124,12 @@ impl Queue {
         self.inner.read().end_at(physical)
     }
 
+    /// Returns whether the message before a queue offset is in a later segment than a physical offset. Never blocks.
+    pub fn is_segment_after(&self, offset: u64, physical: u64) -> bool {
+        let inner = self.inner.read();
+        inner.parts.iter().rev().find(|part| part.first < offset).is_some_and(|part| part.segment > physical)
+    }
+
     /// Returns the newest entry.
     pub fn last_entry(&self, wait: bool) -> io::Result<Option<Entry>> {
         let mut one = Vec::new();

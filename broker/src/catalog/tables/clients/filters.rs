@@ -242,7 +242,8 @@ impl Clients {
         self.inner.lock().is_broadcasting(connection, group)
     }
 
-    /// Records the filter with which a client behind a proxy pops a topic. SDKs report a new one only minutes later.
+    /// Records the filter with which a client behind a proxy pops a topic. SDKs report a new one only minutes later, and
+    /// are not registered while their telemetry stream is down.
     ///
     /// # Errors
     /// There is no room for it.
@@ -255,21 +256,31 @@ impl Clients {
     ) -> Result<(), ResponseError> {
         let digest = text.digest();
         let mut proxied = self.proxied.lock();
-        let Some(consumers) = proxied.consumers.consumers.get_mut(group) else { return Ok(()) };
-        if consumers
-            .filters
-            .of_topic(topic)
-            .map(|filter| (filter.digest, filter.is_claim))
-            .eq([(digest, true)])
+        let table = &mut proxied.consumers;
+        if table.claims(group, topic).map(|filter| filter.digest).eq([digest])
+            && table
+                .consumers
+                .get(group)
+                .is_some_and(|consumers| consumers.filters.of_topic(topic).count() == 1)
         {
             return Ok(());
         }
 
         // One client may be connected to several proxies.
-        for member in consumers.members.values_mut().filter(|member| member.client_id == client) {
-            let filter =
-                consumers.filters.share_one(&self.proxied_budget, &subscription(topic, text), true)?;
-            member.set_filter(&mut consumers.filters, OwnFilter { filter, version: 0 });
+        let mut is_member = false;
+        if let Some(consumers) = table.consumers.get_mut(group) {
+            for member in consumers.members.values_mut().filter(|member| member.client_id == client) {
+                let filter =
+                    consumers.filters.share_one(&self.proxied_budget, &subscription(topic, text), true)?;
+                member.set_filter(&mut consumers.filters, OwnFilter { filter, version: 0 });
+                is_member = true;
+            }
+        }
+
+        if !is_member {
+            let known = table.claims(group, topic).find(|filter| filter.digest == digest).cloned();
+            let create = || Filter::new(&self.proxied_budget, subscription(topic, text), true);
+            table.linger(group, known.map_or_else(create, Ok)?, Instant::now());
         }
         Ok(())
     }

@@ -46,6 +46,9 @@ impl Clients {
             let producers = direct.producers.values_mut().flat_map(HashMap::values_mut);
             producers.filter(|member| member.peer == peer.id).for_each(|member| member.last_seen = now);
         }
+        for number in changes.disconnected.iter().filter_map(|id| numbers.get(id)) {
+            consumers.on_closed(*number, |_| false);
+        }
         for number in changes.left.iter().filter_map(|id| numbers.remove(id)) {
             remove([consumers, &mut direct], number);
         }

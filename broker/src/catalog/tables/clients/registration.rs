@@ -54,10 +54,10 @@ impl Inner {
         mut member: Member,
     ) -> Result<(bool, bool), ResponseError> {
         let name = &data.group_name;
-        if let Some(group) =
-            self.consumers.get_mut(name).filter(|_| data.consume_type != ConsumeType::ConsumeActively)
-        {
-            group.pulling_since = member.last_seen;
+        let reads_retries = data.consume_type != ConsumeType::ConsumeActively
+            && data.message_model == MessageModel::Clustering;
+        if let Some(group) = self.consumers.get_mut(name).filter(|_| reads_retries) {
+            group.without_retries_since = member.last_seen;
         }
 
         let known = self.consumers.get_mut(name).and_then(|group| group.members.get_mut(&connection));
@@ -147,7 +147,7 @@ impl Consumers {
             message_model: data.message_model,
             from_where: data.consume_from_where,
             filters: GroupFilters::default(),
-            pulling_since: now,
+            without_retries_since: now,
             members: HashMap::new(),
             list: None,
             paused_until: None,

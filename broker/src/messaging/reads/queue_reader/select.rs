@@ -170,12 +170,16 @@ impl QueueReader<'_> {
 }
 
 /// Returns the records that a query selects from a block of the archive, which begins at the query's offset.
-pub(super) fn archived<'b>(block: &'b archive::pack::Records, query: &Query<'_>) -> (Records, Vec<&'b [u8]>) {
+pub(super) fn archived<'b>(
+    block: &'b archive::pack::Records,
+    query: &Query<'_>,
+    max: u64,
+) -> (Records, Vec<&'b [u8]>) {
     let mut scan = Scan::new(query);
     let mut chosen = Vec::new();
 
     for (record, bytes) in cold::decode_all(&block.bytes) {
-        if scan.is_done(block.offsets.end) || scan.stops_before(&record) {
+        if scan.is_done(block.offsets.end.min(max)) || scan.stops_before(&record) {
             break;
         }
         if query.is_visible(&record) && query.selector.matches(&record) {

@@ -158,6 +158,10 @@ impl Attempt<'_> {
             body = out.len();
         };
         let read = self.reader.read_after(header, &query, entries, out)?;
+        if let (Sharing::Filtered(_), Read::Records(records)) = (pull.sharing, &read) {
+            self.record_unselected(from, records, entries);
+        }
+
         let Read::Records(Records { count: count @ 1.., next, .. }) = read else { return Ok(read) };
         pull.reader.iter().for_each(|reader| reader.advance(next));
 
@@ -172,6 +176,23 @@ impl Attempt<'_> {
             broker.rates.got.fetch_add(count as u64, Ordering::Relaxed);
         }
         Ok(read)
+    }
+
+    #[inline(never)]
+    fn record_unselected(&self, from: u64, records: &Records, entries: &[Entry]) {
+        let first = match entries.last() {
+            _ if records.count == 0 => from,
+            Some(last) if !self.is_archived() => records.next.min(last.queue_offset + 1),
+            _ => records.next,
+        };
+
+        // A later pull of another consumer may have replaced the reader's filter.
+        let reader = self.pull.reader.as_ref();
+        if let Some(reader) =
+            reader.filter(|it| it.connection.load(Ordering::Relaxed) == self.pull.connection)
+        {
+            reader.filter.lock().on_unselected(first..records.next);
+        }
     }
 
     /// Looks at the group's filters in each attempt, because a member may join while the pull is suspended.
@@ -189,17 +210,24 @@ impl Attempt<'_> {
                 &pull.selector,
                 digest,
             ),
-            Sharing::Retries => Reserved::in_retries(broker, &broker.expressions, consumer),
+            Sharing::Retries { is_reported } => Reserved::in_retries(broker, &broker.expressions, consumer)
+                .or_else(|| is_reported.then(Reserved::everything)),
         };
         reserved.map(Box::new)
     }
 
-    /// Ends an orderly consumer's read before the messages of moved keys. Returns whether that leaves it nothing.
+    /// Ends the read of a consumer that keeps the order before the messages of moved keys. Returns whether that leaves it
+    /// nothing.
     #[cold]
     fn awaits_old_queues(&mut self, from: u64) -> bool {
         let Attempt { broker, pull, .. } = *self;
         let group = &pull.group.group_name;
-        if from >= self.reader.max || !is_locked(broker, group, &pull.queue) {
+        // One that chooses its queues itself may never read the old ones.
+        let polls_all_queues = || {
+            pull.reader.is_some()
+                && broker.clients.is_pull_subscriber(pull.connection, group, &pull.queue.topic)
+        };
+        if from >= self.reader.max || !(is_locked(broker, group, &pull.queue) || polls_all_queues()) {
             return false;
         }
 
