@@ -2,6 +2,7 @@
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
+use std::time::Duration;
 
 use protocol::bodies::route::TopicRouteData;
 use protocol::codes::{RequestCode, ResponseCode};
@@ -396,13 +397,22 @@ fn a_group_that_is_reset_to_before_a_move_reads_the_old_queue_first() {
     let queue = serde_json::json!({ "topic": TOPIC, "brokerName": "mq-broker-1", "queueId": 1 });
     let lock = serde_json::json!({ "consumerGroup": "billing", "clientId": "app", "mqSet": [queue] });
     succeed(&mut new, RequestCode::LOCK_BATCH_MQ, &[], lock.to_string().as_bytes());
+    let heartbeat = serde_json::json!({ "clientID": "app", "consumerDataSet": [
+        { "groupName": "polling", "consumeType": "CONSUME_ACTIVELY", "subscriptionDataSet": [{ "topic": TOPIC }] },
+        { "groupName": "assigning", "consumeType": "CONSUME_ACTIVELY" },
+    ]});
+    succeed(&mut new, RequestCode::HEART_BEAT, &[], heartbeat.to_string().as_bytes());
 
     let mut read = |group| pull(&mut new, group, TOPIC, 1, 0, 10_000).unwrap().code;
     assert_eq!([(); 3].map(|()| read("billing")), [ResponseCode::PULL_NOT_FOUND; 3]);
     assert_eq!(read("concurrent"), ResponseCode::SUCCESS);
+    assert_eq!([(); 3].map(|()| read("polling")), [ResponseCode::PULL_NOT_FOUND; 3]);
+    assert_eq!(read("assigning"), ResponseCode::SUCCESS);
 
-    commit(&mut old, "billing", TOPIC, 3, 1).unwrap();
-    until("the new queue to be served", || read("billing") == ResponseCode::SUCCESS);
+    for group in ["billing", "polling"] {
+        commit(&mut old, group, TOPIC, 3, 1).unwrap();
+        until("the new queue to be served", || read(group) == ResponseCode::SUCCESS);
+    }
 }
 
 #[test]
@@ -444,6 +454,29 @@ fn a_move_waits_for_an_mqtt_session_that_has_just_disconnected() {
     scale_in_after_a_message(&mut cluster);
     until_printed(&cluster, "did not catch up within 10s: MQTT sessions");
     assert_eq!(list(&cluster), "g0:4;g1:4");
+}
+
+#[test]
+fn an_mqtt_session_that_is_behind_pauses_no_key() {
+    let (mut cluster, _gateway, mut device) = with_mqtt_session();
+    device.write_all(b"\xe0\0").and_then(|()| device.read_to_end(&mut Vec::new())).unwrap();
+    let mut consumer = master(&cluster, 1);
+    let mut sent = 0;
+    let mut send_and_consume = |cluster: &Cluster| {
+        assert_eq!(send_to(cluster, 1, 0), ResponseCode::SUCCESS);
+        sent += 1;
+        commit(&mut consumer, "billing", TOPIC, 0, sent).unwrap();
+    };
+
+    send_and_consume(&cluster);
+    // A reader counts as current for 7 s.
+    std::thread::sleep(Duration::from_secs(8));
+    cluster.edit(&with_topic(1, "ordered: true"));
+
+    until("the move to be postponed", || {
+        send_and_consume(&cluster);
+        cluster.printed().iter().any(|line| line.contains("did not catch up within 10s: MQTT sessions"))
+    });
 }
 
 #[test]

@@ -72,9 +72,35 @@ pub(crate) async fn apply(
         }
 
         let mut sources = readers::sources(connections, groups, closing).await?;
-        failures.extend(masters.write_when_consumed(&mut sources, batch).await?);
+        let late = await_mqtt_sessions(&sources, batch).await?;
+        sources.iter_mut().for_each(|source| source.queues.retain(|topic, _| !late.contains(topic)));
+
+        let ready = batch.iter().filter(|change| !late.contains(&change.topic)).collect();
+        failures.extend(masters.write_when_consumed(&mut sources, ready).await?);
+        let slow = ChangeError::SlowReaders([ReaderId::MqttSessions].into());
+        failures.extend(late.into_iter().map(|topic| (topic, slow.clone())));
     }
     Ok(failures)
+}
+
+/// Returns the topics whose MQTT sessions do not catch up in time. A session may only seem late, because it stores its
+/// position rarely. Producers continue while that is found out.
+async fn await_mqtt_sessions(
+    sources: &[Source],
+    changes: &[ListChange],
+) -> Result<BTreeSet<String>, QueryError> {
+    let deadline = Instant::now() + MAX_PAUSE;
+    let ignoring = changes.iter().filter(|change| change.ignored_readers.contains(&ReaderId::MqttSessions));
+    let ignored = BTreeSet::from_iter(ignoring.map(|change| &change.topic));
+
+    loop {
+        let late = try_join_limited(sources.iter().map(Source::late_for_mqtt)).await?.into_iter().flatten();
+        let late = BTreeSet::from_iter(late.filter(|topic| !ignored.contains(topic)));
+        if late.is_empty() || Instant::now() >= deadline {
+            return Ok(late);
+        }
+        sleep(RENEWAL_INTERVAL).await;
+    }
 }
 
 fn pauses_of(sources: &[Source], is_wanted: impl Fn(&String) -> bool) -> Vec<Pause> {
@@ -125,11 +151,10 @@ impl Masters {
     async fn write_when_consumed(
         &self,
         sources: &mut [Source],
-        changes: &[ListChange],
+        mut pending: Vec<&ListChange>,
     ) -> Result<Failures, QueryError> {
         let deadline = Instant::now() + MAX_PAUSE;
         let mut failures = Failures::new();
-        let mut pending = Vec::from_iter(changes);
         let mut step = PauseStep::Start;
 
         while !pending.is_empty() {

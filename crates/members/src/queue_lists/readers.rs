@@ -18,7 +18,7 @@ use crate::drain::{self, QueryError, broadcasts, late_readers, mqtt, try_join_li
 const PAUSE_LEASE_MS: u64 = 4_000;
 /// A reader is nearly current if it has consumed all older messages. Clients commit every 5 seconds.
 const MAX_LAG_MS: i64 = 7_000;
-/// Connected MQTT sessions store their position once a minute, and every few seconds while queues pause.
+/// Connected MQTT sessions store their position once a minute, and every few seconds during any pause.
 const MAX_MQTT_LAG_MS: i64 = 120_000;
 
 /// The maximum number of open transactions of a master that are searched. No key moves while it has more.
@@ -48,6 +48,8 @@ pub(crate) struct Source {
     /// The closing queues of each topic and the log's end, as they were when its last transaction had ended. Later messages
     /// are timers or come from MQTT, and have no order with those of producers.
     targets: BTreeMap<String, (Topic, i64)>,
+    /// The topics whose target all MQTT sessions have passed.
+    read_by_mqtt: BTreeSet<String>,
 }
 
 /// The state of one topic's closing queues on one master.
@@ -107,6 +109,7 @@ pub(crate) async fn sources(
             snapshot,
             transactions: None,
             targets: BTreeMap::new(),
+            read_by_mqtt: BTreeSet::new(),
         });
     }
     Ok(sources)
@@ -163,6 +166,20 @@ impl Source {
         Pause { client: self.client.clone(), topic: topic.to_owned(), first_queue }
     }
 
+    /// Returns the topics in which the stored position of an MQTT session is more than a few seconds old, and asks the
+    /// gateways for newer ones. Pauses nothing.
+    pub(crate) async fn late_for_mqtt(&self) -> Result<Vec<String>, QueryError> {
+        let mut late = Vec::new();
+        for (topic, first) in self.unread_mqtt().await? {
+            if now_ms() - first.stored_ms > MAX_LAG_MS {
+                let of_no_queue = Pause { first_queue: u32::MAX, ..self.pause_of(&topic) };
+                of_no_queue.request(PauseStep::Start).await?;
+                late.push(topic);
+            }
+        }
+        Ok(late)
+    }
+
     /// Returns the backlog of each topic. Their queues must be paused.
     pub(crate) async fn backlogs(&mut self) -> Result<BTreeMap<String, Backlog>, QueryError> {
         // A commit appends to a paused queue, and the key's next message follows it.
@@ -191,6 +208,8 @@ impl Source {
                 let mut readers = snapshot.unread_by_reader(name, target);
                 if unread_mqtt.iter().any(|(topic, first)| topic == name && first.physical < *end) {
                     readers.insert(ReaderId::MqttSessions, PENDING);
+                } else {
+                    self.read_by_mqtt.insert(name.clone());
                 }
                 Backlog { ends, readers }
             };
@@ -235,7 +254,10 @@ impl Source {
     }
 
     async fn unread_mqtt(&self) -> Result<Vec<(String, mqtt::FirstUnread)>, QueryError> {
-        let topics = Vec::from_iter(self.queues.keys());
+        let topics = Vec::from_iter(self.queues.keys().filter(|topic| !self.read_by_mqtt.contains(*topic)));
+        if topics.is_empty() {
+            return Ok(Vec::new());
+        }
         mqtt::oldest_unread((&self.name, &self.client), &self.masters, &topics).await
     }
 

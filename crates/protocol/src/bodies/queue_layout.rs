@@ -58,6 +58,7 @@ pub struct SetQueueLayout {
 }
 
 /// The body of PAUSE_QUEUES. The broker also ends the suspended pulls of these queues, so that consumers commit at once.
+/// During any pause, gateways store the positions of MQTT sessions.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct PauseQueues {
