@@ -12,13 +12,16 @@ pub fn steps(cause: &Cause, group: &str) -> Vec<String> {
         Cause::Disabled { .. } => format!("to continue: gantry group resume {group}"),
         Cause::SharedClientId(_) => "give each its own instance name".to_owned(),
         Cause::SubscriptionsDiffer { .. } => {
-            format!("messages wait until they agree; compare them: gantry group clients {group}")
+            format!("that is normal only during a deploy; compare them: gantry group clients {group}")
         }
         Cause::Abandoned { topic } => {
             format!("if that is intended: gantry group delete {group} --topic {}", shell_word(topic))
         }
         Cause::NoConsumer => "start the application, or check that it reaches the brokers".to_owned(),
         Cause::Failing { .. } | Cause::Retrying => "the consumers' logs say why".to_owned(),
+        Cause::RetriesNotRead => {
+            "start a push consumer; otherwise they become dead letters after five minutes".to_owned()
+        }
         Cause::QueueNotHeld(_) => "check that all consumers subscribe to this topic".to_owned(),
         Cause::SomeQueuesLate { .. } => {
             format!("compare the consumers' processing times: gantry group clients {group}")

@@ -43,6 +43,8 @@ pub enum Cause {
         is_severe: bool,
     },
     Retrying,
+    /// The group has retries, and only pull consumers.
+    RetriesNotRead,
     QueueNotHeld(MessageQueue),
     /// The offset stands still.
     Stuck {
@@ -91,6 +93,7 @@ impl Cause {
             Cause::NoConsumer => "NoConsumer",
             Cause::Failing { .. } => "Failing",
             Cause::Retrying => "Retrying",
+            Cause::RetriesNotRead => "RetriesNotRead",
             Cause::QueueNotHeld(_) => "QueueNotHeld",
             Cause::Stuck { .. } | Cause::SomeQueuesLate { .. } => "QueueStuck",
             Cause::TooFewQueues { .. } => "TooFewQueues",
@@ -119,6 +122,7 @@ impl fmt::Display for Cause {
             Cause::NoConsumer => write!(out, "No consumer is connected"),
             Cause::Failing { percent, .. } => write!(out, "{percent:.0} % of recent attempts failed"),
             Cause::Retrying => write!(out, "Failed messages are waiting for a retry"),
+            Cause::RetriesNotRead => write!(out, "Retries are waiting, and pull consumers read none"),
             Cause::QueueNotHeld(queue) => write!(out, "No consumer is assigned {}", label(queue)),
             Cause::Stuck { at, obstacle } => {
                 let consumer = at.client.as_deref().unwrap_or("the consumer");
@@ -241,7 +245,13 @@ pub fn diagnose(
         return causes;
     }
 
-    let stuck = group.summary.stalls.iter().filter_map(|stall| stuck(stall, members));
+    let is_unread = |topic: &str| {
+        topic.starts_with(RETRY_PREFIX)
+            && members.consume_type == ConsumeType::ConsumeActively
+            && !group.summary.is_popping
+    };
+    let stalls = group.summary.stalls.iter().filter(|stall| stall.is_in_flight || !is_unread(&stall.topic));
+    let stuck = stalls.filter_map(|stall| stuck(stall, members));
     causes.extend(stuck.take(MAX_STUCK_QUEUES));
     if let Some(rate) = failure_rate.filter(|rate| rate.level() != Failures::Few) {
         causes.push(Cause::Failing { percent: rate.percent, is_severe: rate.level() == Failures::Most });
@@ -249,7 +259,8 @@ pub fn diagnose(
 
     let waiting = group.read_queues().filter(|(at, _)| at.lag() > 0);
     let (retries, others): (Vec<_>, Vec<_>) = waiting.partition(|(at, _)| at.topic.starts_with(RETRY_PREFIX));
-    causes.extend((!retries.is_empty()).then_some(Cause::Retrying));
+    let cause_of = |at: &Position| if is_unread(&at.topic) { Cause::RetriesNotRead } else { Cause::Retrying };
+    causes.extend(retries.first().map(|(at, _)| cause_of(at)));
 
     let is_explained = |at: &Position| group.summary.is_paused || group.stall(at).is_some_and(is_stuck);
     let late = others
@@ -382,6 +393,27 @@ mod tests {
             assert_eq!(found(mild), [("Failing", false)], "{mild:?}");
         }
         assert_eq!(found((50.1, MIN_FAILURES)), [("Failing", true)]);
+    }
+
+    #[test]
+    fn retries_of_pull_consumers_are_not_a_stuck_queue() {
+        let topic = format!("{RETRY_PREFIX}G");
+        let position = Position {
+            topic: topic.clone(),
+            broker_name: "b".into(),
+            queue_id: 0,
+            committed: Some(0),
+            oldest_in_flight: None,
+            in_flight: 0,
+            min_offset: 0,
+            max_offset: 1,
+        };
+        let mut group = GroupDescription { queues: vec![(position, Some(0))], ..GroupDescription::default() };
+        group.summary.stalls.push(Stall { topic, duration_ms: LATE_MS, ..Stall::default() });
+
+        let consume_type = ConsumeType::ConsumeActively;
+        let members = Members { members: vec![Member::default()], consume_type, ..Members::default() };
+        assert_eq!(diagnose(&group, &members, None, 0), [Cause::RetriesNotRead]);
     }
 
     #[test]

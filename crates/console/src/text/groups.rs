@@ -17,6 +17,7 @@ impl Translate for Cause {
             Cause::NoConsumer => "没有在线的消费者".to_owned(),
             Cause::Failing { percent, .. } => format!("近期有 {percent:.0} % 的消费失败"),
             Cause::Retrying => "消费失败的消息正在等待重试".to_owned(),
+            Cause::RetriesNotRead => "有消息等待重试，但拉取消费者不读取重试消息".to_owned(),
             Cause::QueueNotHeld(queue) => format!("{} 没有分配给任何消费者", label(queue)),
             Cause::Stuck { at, obstacle } => {
                 let consumer =
@@ -84,8 +85,8 @@ impl Text {
                 "它们会消费相同的队列，导致其他队列无人消费。请为每个消费者设置不同的实例名。"
             ),
             Cause::SubscriptionsDiffer { .. } => t!(
-                "Messages wait until they agree. Give all consumers of a consumer group the same subscriptions.",
-                "订阅关系一致之前，部分消息会等待。请让同一消费者组内的订阅关系保持一致。"
+                "That is normal only during a deploy. Give all consumers of a consumer group the same subscriptions.",
+                "这种情况只应出现在发布期间。请让同一消费者组内的订阅关系保持一致。"
             ),
             Cause::Abandoned { .. } => t!(
                 "If that is intended, delete these offsets.",
@@ -100,6 +101,10 @@ impl Text {
                 "消费失败的消息会先重试，之后进入死信队列。失败原因请查看消费者的日志。"
             ),
             Cause::Retrying => t!("The consumers' logs say why they failed.", "失败原因请查看消费者的日志。"),
+            Cause::RetriesNotRead => t!(
+                "Start a push consumer. Otherwise they become dead letters after five minutes.",
+                "请启动推送消费者，否则这些消息会在五分钟后成为死信。"
+            ),
             Cause::QueueNotHeld(_) => t!(
                 "Check that the consumers still subscribe to this topic.",
                 "请检查消费者是否仍在订阅该主题。"
