@@ -251,6 +251,7 @@ impl Drop for OldCluster {
 }
 
 fn migration_settings(more: &str) -> String {
-    let shared = SETTINGS.map(|(key, value)| format!("{key}={value}")).join(" ");
+    // Spaces separate the settings.
+    let shared = SETTINGS.map(|(key, value)| format!("{key}={}", value.replace(' ', r"\u0020"))).join(" ");
     format!("{JAVA_SETTINGS} {shared} {more}")
 }
