@@ -223,6 +223,19 @@ async fn a_retry_of_a_topic_that_the_group_has_left_becomes_a_dead_letter() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_forwarded_pull_gets_only_the_retries_of_its_consumers_topics() {
+    let dir = tempfile::tempdir().unwrap();
+    let broker = with_tags(dir.path(), &[]).await;
+    let mut consumer = Consumer::join(&broker, "c", "*", 1).await;
+    for topic in ["T", "Left"] {
+        consumer.wire.put("%RETRY%G", topic, &format!("RETRY_TOPIC\u{1}{topic}\u{2}")).await;
+    }
+
+    let mut forwarded = Consumer { wire: broker.connect().await, version: "1".to_owned() };
+    assert_eq!(forwarded.read("%RETRY%G", 0).await, got(&["T"], 1));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_consumer_of_dead_letters_gets_their_retries() {
     let dir = tempfile::tempdir().unwrap();
     let broker = with_tags(dir.path(), &[]).await;

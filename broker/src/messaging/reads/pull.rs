@@ -45,6 +45,6 @@ pub enum Sharing {
     Unfiltered,
     /// It has the filter with this digest.
     Filtered(u64),
-    /// It reads the group's retry topic. With `is_reported`, its consumer may not have sent a heartbeat yet.
-    Retries { is_reported: bool },
+    /// It reads the group's retry topic. `version` is that of its subscription, unless the pull carries one.
+    Retries { version: Option<i64> },
 }

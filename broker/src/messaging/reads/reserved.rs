@@ -58,10 +58,16 @@ impl Reserved {
         catalog: &Catalog,
         expressions: &Expressions,
         consumer: Consumer<'_>,
+        version: Option<i64>,
     ) -> Option<Reserved> {
-        let [own, others] = catalog.clients.filters_for_retries(consumer.connection, consumer.group)?;
+        let Consumer { connection, group } = consumer;
+        let Some([own, others]) = catalog.clients.filters_for_retries(connection, group, version) else {
+            let is_unknown = version.is_some() && catalog.clients.client_id_on(connection, group).is_none();
+            return is_unknown.then(Reserved::everything);
+        };
+
         let is_exact = others.len() <= MAX_EVALUATED;
-        let own_retries = retry_topic(consumer.group);
+        let own_retries = retry_topic(group);
         let has_any_origin =
             own.iter().any(|it| is_group_topic(&it.data.topic) && it.data.topic != own_retries);
 
@@ -79,7 +85,7 @@ impl Reserved {
     }
 
     /// Returns what is reserved for a consumer whose other subscriptions are not known yet.
-    pub fn everything() -> Reserved {
+    fn everything() -> Reserved {
         Reserved { own: Vec::new(), others: vec![(None, Selector::ALL)], has_any_origin: true }
     }
 

@@ -99,7 +99,9 @@ pub fn prepare(broker: &Broker, connection: u64, request: &PullMessage<'_>) -> R
     let sharing = if !selector.is_all() {
         Sharing::Filtered(filter.digest())
     } else if request.topic.strip_prefix(RETRY_PREFIX) == Some(group_name) {
-        Sharing::Retries { is_reported: matches!(subscription, Subscription::Reported { .. }) }
+        Sharing::Retries {
+            version: (!matches!(subscription, Subscription::Carried)).then_some(request.sub_version),
+        }
     } else {
         Sharing::Unfiltered
     };

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use protocol::bodies::heartbeat::{ConsumeType, ConsumerData, MessageModel, SubscriptionData};
+use protocol::names::retry_topic;
 
 use super::{Clients, Inner, Member};
 use crate::base::budget::{Budget, Reservation};
@@ -223,11 +224,22 @@ impl Clients {
     }
 
     /// Returns the filters of the consumer on a connection, and those on any topic that only other consumers have.
-    /// Returns `None` unless it is a push consumer. Others read a retry topic only on purpose.
-    pub fn filters_for_retries(&self, connection: u64, group: &str) -> Option<[Vec<Arc<Filter>>; 2]> {
+    /// Returns `None` unless it is a push consumer. Others read a retry topic only on purpose. A pull that another
+    /// broker forwards is recognized by the `version` of its subscription, as in [`Clients::own_filter`].
+    pub fn filters_for_retries(
+        &self,
+        connection: u64,
+        group: &str,
+        version: Option<i64>,
+    ) -> Option<[Vec<Arc<Filter>>; 2]> {
         let inner = self.inner.lock();
         let consumers = inner.consumers.get(group).filter(|consumers| consumers.is_pushed())?;
-        let member = consumers.members.get(&connection)?;
+        let member = consumers.members.get(&connection).map(Box::as_ref).or_else(|| {
+            let topic = retry_topic(group);
+            let has_version =
+                |member: &&Member| member.filter(&topic).is_some_and(|own| Some(own.version) == version);
+            consumers.members.values().map(Box::as_ref).find(has_version)
+        })?;
 
         let is_own = |filter: &Filter| {
             member.filter(&filter.data.topic).is_some_and(|own| own.filter.digest == filter.digest)

@@ -210,8 +210,9 @@ impl Attempt<'_> {
                 &pull.selector,
                 digest,
             ),
-            Sharing::Retries { is_reported } => Reserved::in_retries(broker, &broker.expressions, consumer)
-                .or_else(|| is_reported.then(Reserved::everything)),
+            Sharing::Retries { version } => {
+                Reserved::in_retries(broker, &broker.expressions, consumer, version)
+            }
         };
         reserved.map(Box::new)
     }
