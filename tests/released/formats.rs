@@ -206,6 +206,13 @@ fn a_released_subscription_keeps_the_mark_of_its_pull_consumer() {
     assert_eq!(subscription.history.unwrap().pulled_until_ms, Some(i64::MAX));
 }
 
+#[test]
+fn a_released_subscription_keeps_the_time_of_its_change_to_broadcasting() {
+    let subscription: Subscription =
+        serde_json::from_slice(&read("../1.0.0-formats/broadcasting.json")).unwrap();
+    assert_eq!(subscription.history.unwrap().broadcasting_since_ms, Some(7000));
+}
+
 fn read(file: &str) -> Vec<u8> {
     fs::read(Path::new(env!("CARGO_MANIFEST_DIR")).join("released/0.3.0-formats").join(file)).unwrap()
 }
@@ -246,6 +253,7 @@ fn subscription() -> Subscription {
             gap(3, GapCause::NoDelivery),
         ],
         pulled_until_ms: None,
+        broadcasting_since_ms: None,
     };
 
     let count = |messages, last_time_ms| LossCount { messages, last_time_ms };

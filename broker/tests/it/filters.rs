@@ -296,6 +296,24 @@ async fn the_filter_of_a_grpc_consumer_counts_without_its_telemetry_stream() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_grpc_consumer_without_its_telemetry_stream_keeps_a_filter_that_the_others_change() {
+    let dir = tempfile::tempdir().unwrap();
+    let broker = with_tags(dir.path(), &[]).await;
+    let mut proxy = broker.connect().await;
+    let pop = |id, tags| [pop_fields(tags), vec![("clientId", id)]].concat();
+
+    let joined = json!({"joined": [grpc_consumer("a")]}).to_string();
+    proxy.call(RequestCode::PROXIED_CLIENTS, &[], joined.as_bytes()).await;
+    proxy.call(RequestCode::POP_MESSAGE, &pop("a", "a"), b"").await;
+    proxy.call(RequestCode::POP_MESSAGE, &pop("unregistered", "a"), b"").await;
+
+    proxy.put("T", "a", "TAGS\u{1}a\u{2}").await;
+    proxy.call(RequestCode::POP_MESSAGE, &pop("a", "new"), b"").await;
+    let popped = proxy.call(RequestCode::POP_MESSAGE, &pop("unregistered", "a"), b"").await;
+    assert_eq!(bodies(&popped), ["a"]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_pull_consumer_that_commits_its_last_message_also_passes_those_that_it_does_not_select() {
     let dir = tempfile::tempdir().unwrap();
     let broker = with_tags(dir.path(), &["other", "paid", "other"]).await;

@@ -247,8 +247,8 @@ async fn a_running_broadcasting_consumer_reads_a_new_queue_from_its_start() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_group_that_changes_to_broadcasting_gets_its_recent_backlog() {
-    for (new_topic_ms, expected) in [("86400000", "1"), ("1", "2")] {
+async fn a_group_that_changes_to_broadcasting_gets_its_backlog_of_any_age() {
+    for (new_topic_ms, later_start) in [("86400000", "1"), ("10", "2")] {
         let dir = tempfile::tempdir().unwrap();
         let broker = Running::start(dir.path(), &[("newTopicMillis", new_topic_ms)]).await;
         let mut wire = broker.connect().await;
@@ -257,12 +257,18 @@ async fn a_group_that_changes_to_broadcasting_gets_its_recent_backlog() {
         }
         let queue = [("consumerGroup", "G"), ("topic", "T"), ("queueId", "0"), ("commitOffset", "1")];
         wire.call(RequestCode::UPDATE_CONSUMER_OFFSET, &queue, b"").await;
-        let sent_ms = now_ms();
-        until("some milliseconds are over", || now_ms() > sent_ms + 20).await;
 
-        let mut consumer =
-            Consumer::join_as(&broker, "c", "*", 1, json!({"messageModel": "BROADCASTING"})).await;
-        let start = consumer.wire.call(RequestCode::GET_MAX_OFFSET, &queue, b"").await;
-        assert_eq!(start.field("offset"), expected);
+        let start_of = async |id| {
+            let since_ms = now_ms();
+            until("some milliseconds are over", || now_ms() > since_ms + 100).await;
+            let mut consumer =
+                Consumer::join_as(&broker, id, "*", 1, json!({"messageModel": "BROADCASTING"})).await;
+            consumer.wire.call(RequestCode::GET_MAX_OFFSET, &queue, b"").await.field("offset").to_owned()
+        };
+        assert_eq!(start_of("first").await, "1");
+        assert_eq!(start_of("later").await, later_start);
+
+        Consumer::join_as(&broker, "rolled-back", "*", 1, json!({})).await;
+        assert_eq!(start_of("again").await, "1");
     }
 }

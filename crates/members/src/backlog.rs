@@ -7,16 +7,15 @@ use std::time::Duration;
 use admin::groups::TOOLS_GROUP;
 use admin::transactions::{self, Open};
 use client::broker::{self, PullStatus, Queue};
-use client::message::read_records;
 use client::{Client, RequestError, replica, survey};
 use planner::observed::ReaderId;
 use protocol::names;
-use protocol::properties::names::REAL_TOPIC;
 use protocol::requests::PullMessage;
 
 use crate::delayed::level_count;
 use crate::drain::remaining::{Bounds, Kind, Snapshot, kind, outstanding};
 use crate::drain::{QueryError, first_readers, late_readers, take_snapshot};
+use crate::real_topics;
 
 /// Java's revive log of popped messages: a checkpoint for each POP, and the acknowledgements.
 const REVIVE_PREFIX: &str = "rmq_sys_REVIVE_LOG_";
@@ -26,7 +25,6 @@ const CHECKPOINT_TAG: &str = "ck";
 const WHEEL_SETTING: &str = "timerRollWindowSlot";
 /// The maximum number of half messages that are searched for their topics.
 const MAX_HALF_MESSAGES: usize = 100_000;
-const HALF_MESSAGES_PER_PULL: i32 = 256;
 
 /// The messages that remain on a master.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -147,20 +145,13 @@ pub async fn topics_in_transactions(master: &Client) -> Result<BTreeSet<String>,
     // A check writes an open transaction to the end of the queue before it passes it, so the end is read last.
     let queue = Queue { topic: names::HALF_TOPIC, id: 0 };
     let checked = broker::consumer_offset(master, names::HALF_READER, queue).await?.unwrap_or(0);
-    let mut next = checked.max(broker::min_offset(master, queue).await?);
+    let first = checked.max(broker::min_offset(master, queue).await?);
     let end = broker::max_offset(master, queue).await?;
 
     let mut topics = BTreeSet::new();
-    while next < end {
-        let request = PullMessage::new(TOOLS_GROUP, queue.topic, queue.id, next, HALF_MESSAGES_PER_PULL);
-        let pulled = broker::pull(master, &request, broker::TIMEOUT).await?;
-        if pulled.next_offset <= next {
-            return Err(too_many);
-        }
-
-        let halves = read_records(&pulled.records, "").messages;
-        topics.extend(halves.iter().filter_map(|half| half.property(REAL_TOPIC)).map(str::to_owned));
-        next = pulled.next_offset;
+    let found = |topic: &str, _| _ = topics.insert(topic.to_owned());
+    if real_topics::read(master, queue, first, end, found).await? < end {
+        return Err(too_many);
     }
     Ok(topics)
 }

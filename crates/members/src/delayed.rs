@@ -2,15 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use admin::groups::TOOLS_GROUP;
 use client::broker::{self, Queue};
-use client::message::read_records;
 use client::{Client, RequestError, replica, survey};
 use protocol::names::SCHEDULE_TOPIC;
-use protocol::properties::names::REAL_TOPIC;
-use protocol::requests::PullMessage;
 
-const MESSAGES_PER_PULL: i32 = 256;
+use crate::real_topics;
 
 /// A search for some topics on one master. Java counts timers by topic, but not the messages of its delay levels, so those
 /// are read. Each is read once.
@@ -63,22 +59,15 @@ impl Level {
         id: i32,
         topics: &BTreeSet<String>,
     ) -> Result<(), RequestError> {
-        let end = broker::max_offset(master, Queue { topic: SCHEDULE_TOPIC, id }).await?;
-        while self.next < end {
-            let request = PullMessage::new(TOOLS_GROUP, SCHEDULE_TOPIC, id, self.next, MESSAGES_PER_PULL);
-            let pulled = broker::pull(master, &request, broker::TIMEOUT).await?;
-            for message in read_records(&pulled.records, "").messages {
-                if let Some(topic) = message.property(REAL_TOPIC).filter(|topic| topics.contains(*topic)) {
-                    self.last.insert(topic.to_owned(), message.queue_offset);
-                }
-            }
+        let queue = Queue { topic: SCHEDULE_TOPIC, id };
+        let end = broker::max_offset(master, queue).await?;
 
-            // The newest messages may be unreadable until a slave has them. The next call reads them.
-            if pulled.next_offset <= self.next {
-                break;
+        let found = |topic: &str, offset| {
+            if topics.contains(topic) {
+                self.last.insert(topic.to_owned(), offset);
             }
-            self.next = pulled.next_offset;
-        }
+        };
+        self.next = real_topics::read(master, queue, self.next, end, found).await?;
         Ok(())
     }
 }

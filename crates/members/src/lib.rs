@@ -9,7 +9,7 @@
 //! | `controllers` | conversion of controller status and commands between wire and planner types |
 //! | `drain`, `idle` | the unconsumed messages of a draining broker group; idle times of consumer groups |
 //! | `queue_lists` | the fixed queue lists of ordered topics, and the moves of their keys |
-//! | [`backlog`], [`delayed`] | the backlog of a Gantry or Java master and its delayed messages, for `gantry migrate` |
+//! | [`backlog`], [`delayed`], `real_topics` | the backlog of a Gantry or Java master and its delayed messages, for `gantry migrate` |
 //! | [`documents`] | reconciliation of topic, consumer group and user resources with the masters |
 //! | [`quotas`] | a user's quotas on the wire, and a broker's quota settings |
 //! | `copying`, `accounts` | copying of topics, consumer groups and users between broker groups |
@@ -36,6 +36,7 @@ pub mod issue;
 mod probe;
 mod queue_lists;
 pub mod quotas;
+mod real_topics;
 pub mod remote;
 mod secret;
 

@@ -31,11 +31,18 @@ pub fn on_heartbeat(catalog: &Catalog, heartbeat: &HeartbeatData) {
     for consumer in &heartbeat.consumer_data_set {
         let group = &consumer.group_name;
         let pulls = consumer.consume_type == ConsumeType::ConsumeActively;
-        if heartbeat.without_sub {
-            for topic in catalog.offsets.topics_of(group).iter().filter(|topic| has_filters(topic)) {
-                edit(catalog, group, topic, |history| history.on_unnamed_filter(now_ms()));
-            }
-        } else if consumer.message_model == MessageModel::Clustering && catalog.groups.get(group).is_some() {
+        let is_broadcasting = consumer.message_model == MessageModel::Broadcasting;
+
+        for topic in catalog.offsets.topics_of(group).iter().filter(|topic| has_filters(topic)) {
+            edit(catalog, group, topic, |history| {
+                history.on_model(is_broadcasting, now_ms());
+                if heartbeat.without_sub {
+                    history.on_unnamed_filter(now_ms());
+                }
+            });
+        }
+
+        if !heartbeat.without_sub && !is_broadcasting && catalog.groups.get(group).is_some() {
             for data in
                 consumer.subscription_data_set.iter().filter(|data| catalog.topics.get(&data.topic).is_some())
             {

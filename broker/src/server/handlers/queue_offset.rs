@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use protocol::requests::{OffsetReply, QueueBound, SearchOffset, TimestampReply};
 use store::Queue;
 
-use crate::base::clock::blocking;
+use crate::base::clock::{blocking, now_ms};
 use crate::base::error::ResponseError;
 use crate::log::cursor::first_entry;
 use crate::messaging::reads::cold;
@@ -43,20 +43,23 @@ pub fn max_for(broker: &Broker, connection: u64, r: &QueueBound<'_>) -> OffsetRe
 
 /// Returns where a broadcasting consumer that has joined at a time must start, if that is not the end of the queue.
 fn broadcast_start(broker: &Broker, group: &str, joined: Instant, queue: &Queue) -> Option<u64> {
-    let offset_since = |age: Duration| {
-        let time_ms = broker.store.now_ms() - age.as_millis() as i64;
-        blocking(|| broker.store.offset_at_or_after(queue, time_ms)).ok()
-    };
+    let connected_for = joined.elapsed();
+    let joined_ms = now_ms() - connected_for.as_millis() as i64;
 
     // Producers may find a new queue up to a minute before consumers do.
-    if offset_since(joined.elapsed().min(DISCOVERY_TIME)) == Some(0) {
+    let recent_ms = broker.store.now_ms() - connected_for.min(DISCOVERY_TIME).as_millis() as i64;
+    if blocking(|| broker.store.offset_at_or_after(queue, recent_ms)).is_ok_and(|offset| offset == 0) {
         return Some(0);
     }
 
     // The group has changed from clustering. Its offset never moves again, so later instances must not start there for ever.
-    let committed = broker.offsets.get(group, &queue.topic, queue.id.cast_signed());
-    let committed = u64::try_from(committed.filter(|_| joined.elapsed() < DISCOVERY_TIME)?).ok()?;
-    (offset_since(broker.config.new_topic_time)?..queue.bounds().1).contains(&committed).then_some(committed)
+    let committed = broker.offsets.get(group, &queue.topic, queue.id.cast_signed())?;
+    let history = broker.offsets.subscriptions.get(group, &queue.topic).and_then(|stored| stored.history);
+    let changed_ms = history.and_then(|history| history.broadcasting_since_ms).unwrap_or(joined_ms);
+    let is_early = joined_ms - changed_ms <= broker.config.new_topic_time.as_millis() as i64;
+
+    let start = committed.max(0).cast_unsigned().max(cold::first_offset_or_lower(broker, queue));
+    (is_early && connected_for < DISCOVERY_TIME && start < queue.bounds().1).then_some(start)
 }
 
 /// Returns the offset of the first message of a queue.

@@ -26,6 +26,9 @@ pub struct ReadHistory {
     /// that they have fetched. It is `i64::MAX` until a push consumer follows them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pulled_until_ms: Option<i64>,
+    /// When the group changed from clustering to broadcasting, in Unix ms. Its offsets have not moved since.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub broadcasting_since_ms: Option<i64>,
 }
 
 /// A consumer's filter. The default stands for one that is too long to store.
@@ -116,6 +119,12 @@ impl ReadHistory {
     pub fn on_consumer(&mut self, pulls: bool, now_ms: i64) {
         self.pulled_until_ms =
             if pulls { Some(i64::MAX) } else { self.pulled_until_ms.map(|ms| ms.min(now_ms)) };
+    }
+
+    /// Records whether a consumer of a group that has offsets broadcasts.
+    pub fn on_model(&mut self, is_broadcasting: bool, now_ms: i64) {
+        let since_ms = self.broadcasting_since_ms.unwrap_or(now_ms);
+        self.broadcasting_since_ms = is_broadcasting.then_some(since_ms);
     }
 
     fn add_filter(&mut self, filter: &Filter, now_ms: i64) {
@@ -211,7 +220,7 @@ impl ReadHistory {
     pub fn max_encoded_bytes(&self) -> usize {
         let texts = self.filters.iter().map(|known| known.filter.kind.len() + known.filter.expression.len());
         // JSON needs six bytes for a control character.
-        128 * (1 + self.filters.len() + self.gaps.len()) + 6 * texts.sum::<usize>()
+        128 * (2 + self.filters.len() + self.gaps.len()) + 6 * texts.sum::<usize>()
     }
 }
 

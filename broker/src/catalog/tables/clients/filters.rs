@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use protocol::bodies::heartbeat::{ConsumeType, ConsumerData, MessageModel, SubscriptionData};
 use protocol::names::retry_topic;
 
-use super::{Clients, Inner, Member};
+use super::{Clients, Inner, Member, Members};
 use crate::base::budget::{Budget, Reservation};
 use crate::base::error::ResponseError;
 use crate::catalog::tables::readers::FilterText;
@@ -184,9 +184,21 @@ impl Member {
     }
 }
 
+/// Returns the member that has sent a pull. On a connection without a heartbeat, as when another broker forwards the pull,
+/// the version of its subscription identifies it.
+#[inline]
+fn puller<'a>(
+    members: &'a Members,
+    connection: u64,
+    topic: &str,
+    version: Option<i64>,
+) -> Option<&'a Member> {
+    let has_version = |member: &&Member| member.filter(topic).is_some_and(|own| Some(own.version) == version);
+    members.get(&connection).map(Box::as_ref).or_else(|| members.values().map(Box::as_ref).find(has_version))
+}
+
 impl Clients {
-    /// Returns the filter for a pull that carries none, or `None` if no member of the group is connected. A connection
-    /// without a heartbeat gets the filter with the pull's version, which identifies its client.
+    /// Returns the filter for a pull that carries none, or `None` if no member of the group is connected.
     pub fn own_filter(
         &self,
         connection: u64,
@@ -195,14 +207,8 @@ impl Clients {
         version: i64,
     ) -> Option<Option<OwnFilter>> {
         let inner = self.inner.lock();
-        let members = &inner.consumers.get(group)?.members;
-        let own = match members.get(&connection) {
-            Some(member) => member.filter(topic),
-            None => {
-                members.values().filter_map(|member| member.filter(topic)).find(|own| own.version == version)
-            }
-        };
-        Some(own.cloned())
+        let member = puller(&inner.consumers.get(group)?.members, connection, topic, Some(version));
+        Some(member.and_then(|member| member.filter(topic)).cloned())
     }
 
     /// Returns the filters on a topic that differ from a consumer's own. A broadcasting consumer has no such rivals.
@@ -224,8 +230,7 @@ impl Clients {
     }
 
     /// Returns the filters of the consumer on a connection, and those on any topic that only other consumers have.
-    /// Returns `None` unless it is a push consumer. Others read a retry topic only on purpose. A pull that another
-    /// broker forwards is recognized by the `version` of its subscription, as in [`Clients::own_filter`].
+    /// Returns `None` unless it is a push consumer. Others read a retry topic only on purpose.
     pub fn filters_for_retries(
         &self,
         connection: u64,
@@ -234,12 +239,7 @@ impl Clients {
     ) -> Option<[Vec<Arc<Filter>>; 2]> {
         let inner = self.inner.lock();
         let consumers = inner.consumers.get(group).filter(|consumers| consumers.is_pushed())?;
-        let member = consumers.members.get(&connection).map(Box::as_ref).or_else(|| {
-            let topic = retry_topic(group);
-            let has_version =
-                |member: &&Member| member.filter(&topic).is_some_and(|own| Some(own.version) == version);
-            consumers.members.values().map(Box::as_ref).find(has_version)
-        })?;
+        let member = puller(&consumers.members, connection, &retry_topic(group), version)?;
 
         let is_own = |filter: &Filter| {
             member.filter(&filter.data.topic).is_some_and(|own| own.filter.digest == filter.digest)
@@ -268,24 +268,21 @@ impl Clients {
     ) -> Result<(), ResponseError> {
         let digest = text.digest();
         let mut proxied = self.proxied.lock();
-        let table = &mut proxied.consumers;
-        if table.claims(group, topic).map(|filter| filter.digest).eq([digest])
-            && table
-                .consumers
-                .get(group)
-                .is_some_and(|consumers| consumers.filters.of_topic(topic).count() == 1)
-        {
-            return Ok(());
-        }
+        let (table, numbers) = proxied.consumers_and_numbers_of(client);
 
-        // One client may be connected to several proxies.
         let mut is_member = false;
         if let Some(consumers) = table.consumers.get_mut(group) {
-            for member in consumers.members.values_mut().filter(|member| member.client_id == client) {
+            for number in numbers {
+                let Some(member) = consumers.members.get_mut(&number) else { continue };
+                is_member = true;
+                if member.filter(topic).is_some_and(|own| own.filter.is_claim && own.filter.digest == digest)
+                {
+                    continue;
+                }
+
                 let filter =
                     consumers.filters.share_one(&self.proxied_budget, &subscription(topic, text), true)?;
                 member.set_filter(&mut consumers.filters, OwnFilter { filter, version: 0 });
-                is_member = true;
             }
         }
 

@@ -26,6 +26,14 @@ pub(super) struct Proxied {
     issued: u64,
 }
 
+impl Proxied {
+    /// Returns the table of consumers, and a client's synthetic connection id at each proxy that has reported it.
+    pub fn consumers_and_numbers_of(&mut self, client: &str) -> (&mut Inner, impl Iterator<Item = u64>) {
+        let numbers = self.numbers.values().filter_map(move |of_proxy| of_proxy.get(client).copied());
+        (&mut self.consumers, numbers)
+    }
+}
+
 impl Clients {
     /// Applies the client joins and leaves that a proxy reports.
     ///
