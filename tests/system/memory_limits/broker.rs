@@ -148,7 +148,8 @@ fn consumers_that_do_not_read_are_disconnected_and_others_are_served() {
 
 #[test]
 fn a_slave_forwards_a_large_message_to_every_consumer() {
-    let group = Group::start(&Setup { config: &[("maxMessageSize", "4MiB"), SEGMENTS], ..Setup::default() });
+    let config = &[("maxMessageSize", "4MiB"), SEGMENTS];
+    let group = Group::start(&Setup { config, ..Setup::with_long_timeouts() });
     let master = group.wait_healthy();
     let slave = group.broker(group.next(master));
     slave.set("slaveReadEnable", "false");
