@@ -6,6 +6,7 @@
 
 use std::env::var;
 
+use testkit::campaign::size;
 use tests::acceptance;
 use tests::command::script;
 
@@ -27,12 +28,8 @@ fn async_replication_serves_4_9() {
 
 #[test]
 fn sync_replication_serves_5_3() {
-    check("2m-2s-sync", "core,features", "5.3.3");
-}
-
-#[test]
-fn sync_replication_serves_the_admin_tools_of_5_5() {
-    check("2m-2s-sync", "admin,mqadmin", "5.5.0");
+    // `failover_serves_5_3_and_its_admin_tools` has the group `core`.
+    check("2m-2s-sync", size("features", "core,features"), "5.3.3");
 }
 
 #[test]
@@ -43,6 +40,12 @@ fn failover_serves_5_3_and_its_admin_tools() {
 #[test]
 fn a_lite_pull_consumer_misses_nothing_since_its_start_on_an_old_topic() {
     check_with("one-master", "old-topics", "5.3.3", &[("newTopicMillis", "0")]);
+}
+
+#[test]
+#[ignore = "it repeats the checks of the admin tools with another version; make chaos runs it"]
+fn sync_replication_serves_the_admin_tools_of_5_5() {
+    check("2m-2s-sync", "admin,mqadmin", "5.5.0");
 }
 
 #[test]

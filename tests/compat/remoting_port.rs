@@ -56,10 +56,13 @@ fn serves_the_spring_boot_starter() {
 }
 
 fn check_client(version: &str, security: Security) {
+    // The ledger sends delayed messages and transactions through this port.
+    let groups = size("core,proxy", "core,features,proxy");
+
     let fixture = Fixture::start(security);
     let mut run = fixture.java(script("compat/clients/run"));
     run.args(["--namesrv", &fixture.cluster.name_server(0), "--proxy", &fixture.proxies.address()])
-        .args(["--client", version, "--group", "core,features,proxy", "--patience", "30000"])
+        .args(["--client", version, "--group", groups, "--patience", "30000"])
         // A client's VIP channel uses the port two below.
         .args(["--except", "vip-channel-send"])
         .args(std::env::var("CLIENTS_ONLY").into_iter().flat_map(|names| ["--only".to_owned(), names]));

@@ -1,17 +1,17 @@
-//! Tests topic, consumer group and user resources: a thousand topics at once, adoption, drift, password rotation,
+//! Tests topic, consumer group and user resources: many topics at once, adoption, drift, password rotation,
 //! deletion, and access from another namespace.
 
 use std::io::Write;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
+use testkit::campaign::size;
 use testkit::timed::bound;
 
 use crate::cluster::{Cluster, LONG, Manifest};
 use crate::kube::{Kube, until};
 use crate::tools::{combined_output, gantry};
 
-const TOPICS: usize = 1_000;
 const DECLARED_WITHIN: Duration = Duration::from_secs(30);
 const ADMIN: (&str, &str) = ("admin", "e2e-admin-password");
 
@@ -45,10 +45,11 @@ pub fn documents(kube: &Kube, namespace: &str) -> String {
     confine(&cluster, &Team { namespace: &other, ..home });
     kube.ctl(&format!("delete namespace {other} --wait=false"));
     delete(&home);
-    let took = many(&home);
-    assert!(took <= bound(DECLARED_WITHIN), "{TOPICS} topics took {took:?}");
+    let count = size(100, 1_000);
+    let took = many(&home, count);
+    assert!(took <= bound(DECLARED_WITHIN), "{count} topics took {took:?}");
     format!(
-        "{TOPICS} topics Ready {took:.1?} after kubectl began; adoption, drift, rotation, deletion, another namespace"
+        "{count} topics Ready {took:.1?} after kubectl began; adoption, drift, rotation, deletion, another namespace"
     )
 }
 
@@ -144,13 +145,13 @@ fn delete(home: &Team<'_>) {
     assert!(topics.contains("early") && !topics.contains("orders"), "{topics}");
 }
 
-fn many(home: &Team<'_>) -> Duration {
+fn many(home: &Team<'_>, count: usize) -> Duration {
     let topics: Vec<String> =
-        (0..TOPICS).map(|index| home.document("Topic", &format!("many-{index:04}"), json!({}))).collect();
+        (0..count).map(|index| home.document("Topic", &format!("many-{index:04}"), json!({}))).collect();
     let (begin, create) = (Instant::now(), &format!("create --validate=false -n {} -f -", home.namespace));
     // One kubectl sends one request at a time.
     std::thread::scope(|scope| {
-        for part in topics.chunks(TOPICS / 4) {
+        for part in topics.chunks(count / 4) {
             scope.spawn(move || {
                 let created = home.kube.ctl_with(create, &part.concat());
                 assert!(created.status.success(), "{}", combined_output(&created));
@@ -159,11 +160,11 @@ fn many(home: &Team<'_>) -> Duration {
     });
     crate::say!("documents", "kubectl took {:.1?}", begin.elapsed());
     // Wait for the last topic first: repeatedly listing all of them would slow down the operator's writes.
-    home.until("Topic", &format!("many-{:04}", TOPICS - 1), "InSync");
+    home.until("Topic", &format!("many-{:04}", count - 1), "InSync");
     until("all topics are Ready", LONG, || {
         let all = home.kube.list(&home.path("Topic", ""));
         let ready = all.iter().filter(|topic| topic["status"]["conditions"][0]["status"] == "True").count();
-        (ready == TOPICS).then_some(()).ok_or_else(|| format!("{ready} are"))
+        (ready == count).then_some(()).ok_or_else(|| format!("{ready} are"))
     });
     let took = begin.elapsed();
     until("name servers have each of them on both groups", LONG, || {
@@ -172,7 +173,7 @@ fn many(home: &Team<'_>) -> Duration {
             .lines()
             .filter(|line| line.starts_with("many-") && line.contains("docs-broker-0,docs-broker-1"))
             .count();
-        (routed == TOPICS).then_some(()).ok_or_else(|| format!("{routed} are there"))
+        (routed == count).then_some(()).ok_or_else(|| format!("{routed} are there"))
     });
     took
 }

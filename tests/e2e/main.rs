@@ -115,8 +115,19 @@ const ON_REQUEST: &[&str] = &[
     "drains",
     // `stored-defaults` makes the same change of mode.
     "migration",
-    // `examples` starts clusters too.
+    // `failover` upgrades a cluster in the default mode, and the planner's model checks the order of restarts.
+    "rolling",
+    // The planner's tests have these edits and faults, and `orphans` deletes and adopts a cluster.
+    "admission",
+    "children",
+    "lifecycle",
+    "restore",
+    // `rules` checks each validation rule on the API server, and the tests of `manifest` check the operator's.
+    "refusals",
+    // `helm` serves clients from the default cluster, and `make test` starts every example under `gantry up`.
+    "examples",
     "ready",
+    "container",
     // Too long for every run.
     "migrate",
     "takeover",

@@ -28,6 +28,7 @@ const READERS: [&str; 2] = ["bulk-first", "bulk-second"];
 const WHILE_FULL: Duration = Duration::from_secs(5);
 
 #[test]
+#[ignore = "the ledger of the default cluster fills disks too; make chaos runs it"]
 fn full_disks_stop_only_the_producers_and_only_until_the_consumers_catch_up() {
     if isolate_mounts() {
         run_with(

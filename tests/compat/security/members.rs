@@ -25,6 +25,7 @@ use crate::security::secured::{BROKER_ADMIN, CONTROLLER_ADMIN, HA, OUTSIDE, SECU
 const TOPIC: &str = "Secret";
 
 #[test]
+#[ignore = "the next test makes the same changes in the default mode; make chaos runs it"]
 fn a_synchronous_pair_changes_its_tls_under_load_slave_first() {
     let fixture = Secured::start(0);
     change_under_load(

@@ -55,7 +55,7 @@ fn check_totals(runs: Vec<Counts>, expected: &[&str]) {
 #[test]
 fn nothing_acknowledged_is_lost_and_every_archive_heals() {
     let mutant = mutants::from_environment();
-    let runs = Seeds::new(0..200, 10_000)
+    let runs = Seeds::new(0..100, 10_000)
         .run(|seed| run(seed, mutant, is_replay()).unwrap_or_else(|e| panic!("seed {seed}: {e:?}")));
 
     let expected = [

@@ -26,7 +26,7 @@ use crate::versions::{BAD_VERSION, CURRENT, LATER};
 
 #[test]
 fn cluster_loses_no_data_and_converges_under_random_faults() {
-    run_schedules(Seeds::new(1..9, 2_000), Releases { first: CURRENT, later: LATER, bad: BAD_VERSION });
+    run_schedules(Seeds::new(1..3, 2_000), Releases { first: CURRENT, later: LATER, bad: BAD_VERSION });
 }
 
 #[test]

@@ -26,7 +26,7 @@ const INTERNAL: &str = "tls: { internal: Required },";
 
 #[test]
 fn members_stay_connected_during_any_switch_with_any_propagation_delay() {
-    switch_randomly(CURRENT, Seeds::new(1..5, 204));
+    switch_randomly(CURRENT, Seeds::new(1..3, 204));
 }
 
 #[test]

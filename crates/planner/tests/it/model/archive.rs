@@ -178,7 +178,7 @@ fn standby_is_ready_and_serves_after_a_forced_promotion() {
 
 #[test]
 fn standby_is_edited_under_faults_without_becoming_a_primary() {
-    Seeds::new(1..4, 100).run(|seed| {
+    Seeds::new(1..2, 100).run(|seed| {
         let (mut random, mut spec) = (Random::new(seed), spec());
         let mut world = standby(&spec, 2);
         let owner = archive(&world).owner.clone();

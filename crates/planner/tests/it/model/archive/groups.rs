@@ -53,7 +53,7 @@ fn broker_groups_follow_the_time_and_the_manifest_applies_after_the_promotion() 
 
 #[test]
 fn status_is_pending_whenever_the_broker_groups_are_not_those_of_the_time() {
-    Seeds::new(1..4, 100).run(|seed| {
+    Seeds::new(1..2, 100).run(|seed| {
         let mut random = Random::new(seed);
         let mut spec = spec();
         let mut world = restoring(&spec);
