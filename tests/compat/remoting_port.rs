@@ -2,7 +2,7 @@
 //! with slaves. The ledger through this port is in `ledger/remoting_port.rs`.
 //!
 //! CI runs the oldest client with TLS and access control, and the ledger with 5.3. `make chaos` repeats that for every
-//! client, with and without them.
+//! client, with and without them, and adds the checks of the group `features`.
 
 pub mod balanced;
 

@@ -248,27 +248,60 @@ async fn a_running_broadcasting_consumer_reads_a_new_queue_from_its_start() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_group_that_changes_to_broadcasting_gets_its_backlog_of_any_age() {
-    for (new_topic_ms, later_start) in [("86400000", "1"), ("10", "2")] {
+    let dir = tempfile::tempdir().unwrap();
+    let broker = Running::start(dir.path(), &[("newTopicMillis", "2000")]).await;
+    let mut wire = with_backlog(&broker).await;
+    let wait_a_day = async || {
+        let since_ms = now_ms();
+        until("newTopicMillis is over", || now_ms() > since_ms + 2_100).await;
+    };
+
+    wait_a_day().await;
+    assert_eq!(start_of_broadcaster(&broker, "no change was seen").await, "2");
+
+    Consumer::join_as(&broker, "clustering", "*", 1, json!({})).await;
+    assert_eq!(start_of_broadcaster(&broker, "first").await, "1");
+    wait_a_day().await;
+    assert_eq!(start_of_broadcaster(&broker, "later").await, "2");
+
+    wire.call(RequestCode::POP_MESSAGE, &pop_fields("*"), b"").await;
+    assert_eq!(start_of_broadcaster(&broker, "after a pop consumer").await, "1");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn all_early_broadcasting_consumers_get_the_backlog_also_of_a_queue_without_an_offset() {
+    for has_offset in [true, false] {
         let dir = tempfile::tempdir().unwrap();
-        let broker = Running::start(dir.path(), &[("newTopicMillis", new_topic_ms)]).await;
-        let mut wire = broker.connect().await;
-        for body in ["consumed", "unread"] {
-            wire.put("T", body, "").await;
+        let broker = Running::start(dir.path(), &[]).await;
+        if has_offset {
+            with_backlog(&broker).await;
+        } else {
+            broker.connect().await.put("T", "unread", "").await;
+            Consumer::join_as(&broker, "clustering", "*", 1, json!({})).await;
         }
-        let queue = [("consumerGroup", "G"), ("topic", "T"), ("queueId", "0"), ("commitOffset", "1")];
-        wire.call(RequestCode::UPDATE_CONSUMER_OFFSET, &queue, b"").await;
+        let sent_ms = now_ms();
+        until("some milliseconds are over", || now_ms() > sent_ms + 20).await;
 
-        let start_of = async |id| {
-            let since_ms = now_ms();
-            until("some milliseconds are over", || now_ms() > since_ms + 100).await;
-            let mut consumer =
-                Consumer::join_as(&broker, id, "*", 1, json!({"messageModel": "BROADCASTING"})).await;
-            consumer.wire.call(RequestCode::GET_MAX_OFFSET, &queue, b"").await.field("offset").to_owned()
-        };
-        assert_eq!(start_of("first").await, "1");
-        assert_eq!(start_of("later").await, later_start);
-
-        Consumer::join_as(&broker, "rolled-back", "*", 1, json!({})).await;
-        assert_eq!(start_of("again").await, "1");
+        for id in ["first", "second"] {
+            assert_eq!(start_of_broadcaster(&broker, id).await, if has_offset { "1" } else { "0" });
+        }
     }
+}
+
+/// Stores two messages, of which the group has consumed the first.
+async fn with_backlog(broker: &Running) -> Wire {
+    let mut wire = broker.connect().await;
+    for body in ["consumed", "unread"] {
+        wire.put("T", body, "").await;
+    }
+
+    let commit = [("consumerGroup", "G"), ("topic", "T"), ("queueId", "0"), ("commitOffset", "1")];
+    wire.call(RequestCode::UPDATE_CONSUMER_OFFSET, &commit, b"").await;
+    wire
+}
+
+async fn start_of_broadcaster(broker: &Running, id: &str) -> String {
+    let mut consumer = Consumer::join_as(broker, id, "*", 1, json!({"messageModel": "BROADCASTING"})).await;
+    let queue = [("topic", "T"), ("queueId", "0")];
+    consumer.wire.call(RequestCode::GET_MAX_OFFSET, &queue, b"").await.field("offset").to_owned()
 }

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
+use protocol::bodies::heartbeat::MessageModel;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::codes::ResponseCode;
@@ -160,6 +161,7 @@ impl PopRequest {
         let filter = FilterText { kind: self.expression_type, expression: &self.expression };
         if self.is_pop && own.lock().filter.renew(filter, now_ms) {
             read_history::on_filter(context, &self.group, &self.topic, filter);
+            read_history::on_model(context, &self.group, &self.topic, MessageModel::Clustering);
         }
 
         let turn = cold_stop.map_or_else(|| own.lock().turn, |stop| stop.turn);

@@ -31,27 +31,45 @@ pub fn on_heartbeat(catalog: &Catalog, heartbeat: &HeartbeatData) {
     for consumer in &heartbeat.consumer_data_set {
         let group = &consumer.group_name;
         let pulls = consumer.consume_type == ConsumeType::ConsumeActively;
-        let is_broadcasting = consumer.message_model == MessageModel::Broadcasting;
+        let model = consumer.message_model;
 
-        for topic in catalog.offsets.topics_of(group).iter().filter(|topic| has_filters(topic)) {
-            edit(catalog, group, topic, |history| {
-                history.on_model(is_broadcasting, now_ms());
-                if heartbeat.without_sub {
-                    history.on_unnamed_filter(now_ms());
-                }
-            });
-        }
-
-        if !heartbeat.without_sub && !is_broadcasting && catalog.groups.get(group).is_some() {
+        if heartbeat.without_sub {
+            for topic in catalog.offsets.topics_of(group).iter().filter(|topic| has_filters(topic)) {
+                edit(catalog, group, topic, |history| history.on_unnamed_filter(now_ms()));
+                on_model(catalog, group, topic, model);
+            }
+        } else if catalog.groups.get(group).is_some() {
             for data in
                 consumer.subscription_data_set.iter().filter(|data| catalog.topics.get(&data.topic).is_some())
             {
-                let filter = FilterText { kind: &data.expression_type, expression: &data.sub_string };
-                on_filter(catalog, group, &data.topic, filter);
-                on_consumer(catalog, group, &data.topic, pulls);
+                if model == MessageModel::Clustering {
+                    let filter = FilterText { kind: &data.expression_type, expression: &data.sub_string };
+                    on_filter(catalog, group, &data.topic, filter);
+                    on_consumer(catalog, group, &data.topic, pulls);
+                }
+                on_model(catalog, group, &data.topic, model);
             }
         }
     }
+}
+
+/// Records how a consumer reads a topic, to find when its group changes from clustering to broadcasting.
+#[cold]
+pub fn on_model(catalog: &Catalog, group: &str, topic: &str, model: MessageModel) {
+    let stored = broadcasting_since_ms(catalog, group, topic);
+    let since_ms = match model {
+        MessageModel::Clustering => Some(i64::MAX),
+        MessageModel::Broadcasting => stored.map(|since_ms| since_ms.min(now_ms())),
+    };
+
+    if since_ms != stored && has_filters(topic) {
+        edit(catalog, group, topic, |history| history.broadcasting_since_ms = since_ms);
+    }
+}
+
+/// Returns [`ReadHistory::broadcasting_since_ms`].
+pub fn broadcasting_since_ms(catalog: &Catalog, group: &str, topic: &str) -> Option<i64> {
+    catalog.offsets.subscriptions.get(group, topic)?.history?.broadcasting_since_ms
 }
 
 /// Makes the filters of the groups whose members differed count until those members have had time to connect. A broker

@@ -224,7 +224,7 @@ pub fn dispatch(request: Request<'_>, caller: &Caller) -> Result<HandlerResult, 
             )?)
         }
         RequestCode::GET_MAX_OFFSET => {
-            HandlerResult::fields(queue_offset::max_for(broker, peer.id, &decode(frame)?))
+            HandlerResult::fields(queue_offset::max_for(broker, peer.id, &decode(frame)?)?)
         }
         RequestCode::GET_MIN_OFFSET => HandlerResult::fields(queue_offset::min(broker, &decode(frame)?)?),
         RequestCode::SEARCH_OFFSET_BY_TIMESTAMP => {

@@ -10,6 +10,7 @@ use crate::base::clock::{blocking, now_ms};
 use crate::base::error::ResponseError;
 use crate::log::cursor::first_entry;
 use crate::messaging::reads::cold;
+use crate::messaging::subscriptions::{read_history, start_time};
 use crate::server::broker::Broker;
 
 /// Covers a refresh of the route and a rebalance, twice.
@@ -27,39 +28,58 @@ pub fn max(broker: &Broker, r: &QueueBound<'_>) -> OffsetReply {
 
 /// Like [`max`], except for a consumer that is choosing its start: a new pull consumer (see
 /// [`crate::catalog::tables::open_starts`]), or a broadcasting one.
-pub fn max_for(broker: &Broker, connection: u64, r: &QueueBound<'_>) -> OffsetReply {
-    let start = find(broker, &r.topic, r.queue_id).and_then(|queue| {
-        let start = broker.open_starts.take(connection, &queue, Instant::now());
-        start.or_else(|| {
-            let broadcasters = broker.clients.broadcasters(connection, &queue.topic);
-            broadcasters
-                .iter()
-                .filter_map(|(group, joined)| broadcast_start(broker, group, *joined, &queue))
-                .min()
-        })
-    });
-    start.map_or_else(|| max(broker, r), |offset| OffsetReply { offset: offset as i64 })
+pub fn max_for(broker: &Broker, connection: u64, r: &QueueBound<'_>) -> Result<OffsetReply, ResponseError> {
+    let Some(queue) = find(broker, &r.topic, r.queue_id) else { return Ok(max(broker, r)) };
+    if let Some(start) = broker.open_starts.take(connection, &queue, Instant::now()) {
+        return Ok(OffsetReply { offset: start as i64 });
+    }
+
+    let mut start = queue.bounds().1;
+    for (group, joined) in broker.clients.broadcasters(connection, &queue.topic) {
+        let earlier = broadcast_start(broker, &group, joined.elapsed(), &queue)?;
+        start = start.min(earlier.unwrap_or(start));
+    }
+    Ok(OffsetReply { offset: start as i64 })
 }
 
-/// Returns where a broadcasting consumer that has joined at a time must start, if that is not the end of the queue.
-fn broadcast_start(broker: &Broker, group: &str, joined: Instant, queue: &Queue) -> Option<u64> {
-    let connected_for = joined.elapsed();
-    let joined_ms = now_ms() - connected_for.as_millis() as i64;
-
+/// Returns where a broadcasting consumer must start, if that is not the end of the queue.
+fn broadcast_start(
+    broker: &Broker,
+    group: &str,
+    connected_for: Duration,
+    queue: &Arc<Queue>,
+) -> Result<Option<u64>, ResponseError> {
     // Producers may find a new queue up to a minute before consumers do.
     let recent_ms = broker.store.now_ms() - connected_for.min(DISCOVERY_TIME).as_millis() as i64;
     if blocking(|| broker.store.offset_at_or_after(queue, recent_ms)).is_ok_and(|offset| offset == 0) {
-        return Some(0);
+        return Ok(Some(0));
+    }
+    if connected_for >= DISCOVERY_TIME {
+        return Ok(None);
     }
 
-    // The group has changed from clustering. Its offset never moves again, so later instances must not start there for ever.
-    let committed = broker.offsets.get(group, &queue.topic, queue.id.cast_signed())?;
-    let history = broker.offsets.subscriptions.get(group, &queue.topic).and_then(|stored| stored.history);
-    let changed_ms = history.and_then(|history| history.broadcasting_since_ms).unwrap_or(joined_ms);
-    let is_early = joined_ms - changed_ms <= broker.config.new_topic_time.as_millis() as i64;
+    // After a change from clustering, the group's position never moves again. Later instances must not start there for ever.
+    let joined_ms = now_ms() - connected_for.as_millis() as i64;
+    let is_recent = |time_ms: i64| joined_ms - time_ms <= broker.config.new_topic_time.as_millis() as i64;
+    let changed_ms = read_history::broadcasting_since_ms(broker, group, &queue.topic);
+    if changed_ms.is_some_and(|time_ms| !is_recent(time_ms)) {
+        return Ok(None);
+    }
 
-    let start = committed.max(0).cast_unsigned().max(cold::first_offset_or_lower(broker, queue));
-    (is_early && connected_for < DISCOVERY_TIME && start < queue.bounds().1).then_some(start)
+    // Without a record, as after a migration, the change may be as old as the first unread message.
+    let Some(unread) = first_unread(broker, group, queue)? else { return Ok(None) };
+    let has_just_changed = changed_ms.is_some() || store_time(broker, queue, unread)?.is_some_and(is_recent);
+    Ok(has_just_changed.then_some(unread))
+}
+
+/// Returns where the clustering consumers of a group would continue, if it has had any.
+fn first_unread(broker: &Broker, group: &str, queue: &Queue) -> Result<Option<u64>, ResponseError> {
+    if let Some(committed) = broker.offsets.get(group, &queue.topic, queue.id.cast_signed()) {
+        return Ok(Some(committed.max(0).cast_unsigned().max(cold::first_offset_or_lower(broker, queue))));
+    }
+
+    let start = start_time::find(broker, group, &queue.topic);
+    start.map(|start| start_time::offset(broker, queue, start)).transpose()
 }
 
 /// Returns the offset of the first message of a queue.

@@ -26,7 +26,8 @@ pub struct ReadHistory {
     /// that they have fetched. It is `i64::MAX` until a push consumer follows them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pulled_until_ms: Option<i64>,
-    /// When the group changed from clustering to broadcasting, in Unix ms. Its offsets have not moved since.
+    /// When the group changed from clustering to broadcasting, in Unix ms. It is `i64::MAX` until a broadcasting consumer
+    /// follows, and absent if no clustering consumer was seen.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub broadcasting_since_ms: Option<i64>,
 }
@@ -119,12 +120,6 @@ impl ReadHistory {
     pub fn on_consumer(&mut self, pulls: bool, now_ms: i64) {
         self.pulled_until_ms =
             if pulls { Some(i64::MAX) } else { self.pulled_until_ms.map(|ms| ms.min(now_ms)) };
-    }
-
-    /// Records whether a consumer of a group that has offsets broadcasts.
-    pub fn on_model(&mut self, is_broadcasting: bool, now_ms: i64) {
-        let since_ms = self.broadcasting_since_ms.unwrap_or(now_ms);
-        self.broadcasting_since_ms = is_broadcasting.then_some(since_ms);
     }
 
     fn add_filter(&mut self, filter: &Filter, now_ms: i64) {
