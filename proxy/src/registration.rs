@@ -25,9 +25,11 @@ use crate::error::{Code, ResponseError, Result, success};
 use crate::sessions::Profile;
 use crate::state::Proxy;
 
-/// Minimum and maximum interval between two rounds.
+/// Minimum and maximum interval between two rounds, unless a consumer waits for one.
 const MIN_INTERVAL: Duration = Duration::from_millis(500);
 const MAX_INTERVAL: Duration = Duration::from_secs(10);
+/// How long a consumer's start waits for a round. Below the SDKs' request timeout of 3 s.
+const START_TIMEOUT: Duration = Duration::from_secs(2);
 /// Number of clients that fit in one frame even with the largest settings.
 const CLIENTS_PER_REQUEST: usize = 8;
 
@@ -45,6 +47,7 @@ pub async fn run(proxy: Arc<Proxy>) {
     let (mut registrations, mut masters) = (HashMap::new(), proxy.cluster.changes.subscribe());
     loop {
         proxy.sessions.expire();
+        let last_report = proxy.sessions.last_report();
         let clients = proxy.sessions.connected();
         let topics = topics_of(&proxy, &clients).await;
         // Any master may report a transaction of a topic that the producer has not declared.
@@ -65,13 +68,23 @@ pub async fn run(proxy: Arc<Proxy>) {
             }
         }
         registrations = join_all(rounds).await.into_iter().flatten().collect();
-        sleep(MIN_INTERVAL).await;
+        proxy.sessions.registered_reports.send_replace(last_report);
+
+        // An application may start dozens of consumers, one after the other.
+        let _ = timeout(MIN_INTERVAL, proxy.sessions.awaited.notified()).await;
         tokio::select! {
             () = proxy.sessions.changed.notified() => {}
             _ = masters.changed() => {}
             () = sleep(MAX_INTERVAL) => {}
         }
     }
+}
+
+/// Waits until the masters have been told about a report of settings. One that does not respond must not fail a client.
+pub async fn wait_for(proxy: &Proxy, report: u64) {
+    let mut registered = proxy.sessions.registered_reports.subscribe();
+    proxy.sessions.awaited.notify_one();
+    let _ = timeout(START_TIMEOUT, registered.wait_for(|last| *last >= report)).await;
 }
 
 /// Returns the routes of the clients' topics, omitting those whose lookup fails or times out.

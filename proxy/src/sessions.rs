@@ -4,6 +4,7 @@
 use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
 
 use access::{Actions, Requirement};
@@ -12,7 +13,7 @@ use parking_lot::Mutex;
 use protocol::bodies::proxied::ProxiedClient;
 use rand::seq::IteratorRandom;
 use remoting::shares::Shares;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
 use crate::budget::Permit;
@@ -70,6 +71,12 @@ impl Profile {
 pub struct Sessions {
     by_id: Mutex<HashMap<String, Session>>,
     pub changed: Notify,
+    /// Counts the reports of settings.
+    reports: AtomicU64,
+    /// How many of them the masters have been told about.
+    pub registered_reports: watch::Sender<u64>,
+    /// A client waits for the next round of registrations.
+    pub awaited: Notify,
 }
 
 struct Session {
@@ -93,7 +100,8 @@ impl Session {
 }
 
 impl Sessions {
-    pub fn on_settings(&self, call: &Call, stream: &Arc<Stream>, mut profile: Profile) -> Result<()> {
+    /// Stores a client's settings. Returns the number of this report.
+    pub fn on_settings(&self, call: &Call, stream: &Arc<Stream>, mut profile: Profile) -> Result<u64> {
         let (mut by_id, limit) = (self.by_id.lock(), call.proxy().config.max_clients);
         let mut streams = Vec::new();
         if let Some(old) = by_id.get(&call.client_id).filter(|old| old.belongs_to(call)) {
@@ -135,8 +143,14 @@ impl Sessions {
                 last_seen: Instant::now(),
             },
         );
+        let report = self.reports.fetch_add(1, SeqCst) + 1;
         self.changed.notify_one();
-        Ok(())
+        Ok(report)
+    }
+
+    /// Returns the number of the last report. A later call of [`Sessions::connected`] includes it.
+    pub fn last_report(&self) -> u64 {
+        self.reports.load(SeqCst)
     }
 
     pub fn on_stream_ended(&self, client_id: &str, stream: &Arc<Stream>) {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use bytes::Bytes;
+use futures::future::join;
 use hyper::body::Frame;
 use remoting::containment::contain;
 use tokio::sync::{Notify, mpsc};
@@ -17,6 +18,7 @@ use crate::clients::Event;
 use crate::cluster::CALL_TIMEOUT;
 use crate::error::{Code, Result, ok};
 use crate::grpc::{self, Body, Reader};
+use crate::registration;
 use crate::stream::Stream;
 use crate::v2::TelemetryCommand;
 use crate::v2::telemetry_command::Command;
@@ -94,12 +96,25 @@ async fn listen(
                 } else {
                     pin.get_or_insert_with(|| call.connection.pins.clone());
                 }
-                call.proxy().sessions.on_settings(call, stream, profile)?;
-                if std::mem::take(&mut is_first) || !call.client().presence().is_registered() {
-                    call.client().record(Event::Registered);
-                    // The client's first heartbeat follows the response, and may reach another proxy.
-                    call.proxy().presence.sync(call.client(), Instant::now() + CALL_TIMEOUT).await;
-                }
+                let is_consumer = profile.group().is_some();
+                let report = call.proxy().sessions.on_settings(call, stream, profile)?;
+
+                let is_start = std::mem::take(&mut is_first);
+                let presence = async {
+                    if is_start || !call.client().presence().is_registered() {
+                        call.client().record(Event::Registered);
+                        // The client's first heartbeat follows the response, and may reach another proxy.
+                        call.proxy().presence.sync(call.client(), Instant::now() + CALL_TIMEOUT).await;
+                    }
+                };
+                // Until the masters know its filter, the other consumers of its group skip the messages that only it selects.
+                let filters = async {
+                    if is_start && is_consumer {
+                        registration::wait_for(call.proxy(), report).await;
+                    }
+                };
+                Box::pin(join(presence, filters)).await;
+
                 stream.send(Command::Settings(reported))?;
                 call.proxy().counters.record(call.rpc, &ok(), None);
             }

@@ -1,5 +1,7 @@
 //! Tests of client registration with brokers and of broker requests to clients.
 
+use std::time::{Duration, Instant};
+
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message::NewRecord;
 use proxy::grpc::client::Channel;
@@ -39,6 +41,18 @@ async fn client_is_registered_with_each_new_master_under_its_proxy_header_addres
     expect_request_containing(&mut w.two, "127.0.0.9:1234").await;
     drop(stream);
     expect_request_containing(&mut w.two, r#""left":["balanced"]"#).await;
+}
+
+#[tokio::test]
+async fn a_consumer_starts_when_the_masters_know_its_filter_or_have_had_time_to_respond() {
+    let mut w = Fixture::start(&[]).await;
+    w.canned.lock().remove(&RequestCode::PROXIED_CLIENTS);
+
+    let began = Instant::now();
+    let _stream = w.open_telemetry(consumer()).await.unwrap();
+
+    assert!(began.elapsed() >= Duration::from_secs(2), "it did not wait for the master");
+    expect_request_containing(&mut w.one, "subscriptionDataSet").await;
 }
 
 #[tokio::test]
