@@ -100,6 +100,11 @@ impl Subscriptions {
         Some(self.inner.lock().table.get(&*key(topic, group))?.subscription.clone())
     }
 
+    /// Returns [`ReadHistory::broadcasting_since_ms`]. Every heartbeat asks for it, so this copies no history.
+    pub fn broadcasting_since_ms(&self, group: &str, topic: &str) -> Option<i64> {
+        self.inner.lock().table.get(&*key(topic, group))?.subscription.history.as_ref()?.broadcasting_since_ms
+    }
+
     /// Returns the groups that have a start time on a topic.
     pub fn started_groups(&self, topic: &str) -> Vec<String> {
         let inner = self.inner.lock();

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use protocol::message::Record;
-use protocol::names::{is_group_topic, retry_topic};
+use protocol::names::is_group_topic;
 use protocol::properties::{self, names};
 
 use super::selector::{self, Expressions, Selector};
@@ -58,18 +58,18 @@ impl Reserved {
         catalog: &Catalog,
         expressions: &Expressions,
         consumer: Consumer<'_>,
+        retry_topic: &str,
         version: Option<i64>,
     ) -> Option<Reserved> {
         let Consumer { connection, group } = consumer;
-        let Some([own, others]) = catalog.clients.filters_for_retries(connection, group, version) else {
+        let Some([own, others]) = catalog.clients.filters_for_retries(connection, group, retry_topic, version) else {
             let is_unknown = version.is_some() && catalog.clients.client_id_on(connection, group).is_none();
             return is_unknown.then(Reserved::everything);
         };
 
         let is_exact = others.len() <= MAX_EVALUATED;
-        let own_retries = retry_topic(group);
         let has_any_origin =
-            own.iter().any(|it| is_group_topic(&it.data.topic) && it.data.topic != own_retries);
+            own.iter().any(|it| is_group_topic(&it.data.topic) && it.data.topic != retry_topic);
 
         let with_topic =
             |filter: &Arc<Filter>| (Some(filter.data.topic.clone()), compile(expressions, filter));

@@ -56,7 +56,7 @@ pub fn on_heartbeat(catalog: &Catalog, heartbeat: &HeartbeatData) {
 /// Records how a consumer reads a topic, to find when its group changes from clustering to broadcasting.
 #[cold]
 pub fn on_model(catalog: &Catalog, group: &str, topic: &str, model: MessageModel) {
-    let stored = broadcasting_since_ms(catalog, group, topic);
+    let stored = catalog.offsets.subscriptions.broadcasting_since_ms(group, topic);
     let since_ms = match model {
         MessageModel::Clustering => Some(i64::MAX),
         MessageModel::Broadcasting => stored.map(|since_ms| since_ms.min(now_ms())),
@@ -65,11 +65,6 @@ pub fn on_model(catalog: &Catalog, group: &str, topic: &str, model: MessageModel
     if since_ms != stored && has_filters(topic) {
         edit(catalog, group, topic, |history| history.broadcasting_since_ms = since_ms);
     }
-}
-
-/// Returns [`ReadHistory::broadcasting_since_ms`].
-pub fn broadcasting_since_ms(catalog: &Catalog, group: &str, topic: &str) -> Option<i64> {
-    catalog.offsets.subscriptions.get(group, topic)?.history?.broadcasting_since_ms
 }
 
 /// Makes the filters of the groups whose members differed count until those members have had time to connect. A broker

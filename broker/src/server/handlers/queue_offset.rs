@@ -10,7 +10,7 @@ use crate::base::clock::{blocking, now_ms};
 use crate::base::error::ResponseError;
 use crate::log::cursor::first_entry;
 use crate::messaging::reads::cold;
-use crate::messaging::subscriptions::{read_history, start_time};
+use crate::messaging::subscriptions::start_time;
 use crate::server::broker::Broker;
 
 /// Covers a refresh of the route and a rebalance, twice.
@@ -61,7 +61,7 @@ fn broadcast_start(
     // After a change from clustering, the group's position never moves again. Later instances must not start there for ever.
     let joined_ms = now_ms() - connected_for.as_millis() as i64;
     let is_recent = |time_ms: i64| joined_ms - time_ms <= broker.config.new_topic_time.as_millis() as i64;
-    let changed_ms = read_history::broadcasting_since_ms(broker, group, &queue.topic);
+    let changed_ms = broker.offsets.subscriptions.broadcasting_since_ms(group, &queue.topic);
     if changed_ms.is_some_and(|time_ms| !is_recent(time_ms)) {
         return Ok(None);
     }

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use protocol::bodies::heartbeat::{ConsumeType, ConsumerData, MessageModel, SubscriptionData};
-use protocol::names::retry_topic;
 
 use super::{Clients, Inner, Member, Members};
 use crate::base::budget::{Budget, Reservation};
@@ -235,11 +234,12 @@ impl Clients {
         &self,
         connection: u64,
         group: &str,
+        retry_topic: &str,
         version: Option<i64>,
     ) -> Option<[Vec<Arc<Filter>>; 2]> {
         let inner = self.inner.lock();
         let consumers = inner.consumers.get(group).filter(|consumers| consumers.is_pushed())?;
-        let member = puller(&consumers.members, connection, &retry_topic(group), version)?;
+        let member = puller(&consumers.members, connection, retry_topic, version)?;
 
         let is_own = |filter: &Filter| {
             member.filter(&filter.data.topic).is_some_and(|own| own.filter.digest == filter.digest)

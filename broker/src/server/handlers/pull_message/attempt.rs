@@ -211,7 +211,7 @@ impl Attempt<'_> {
                 digest,
             ),
             Sharing::Retries { version } => {
-                Reserved::in_retries(broker, &broker.expressions, consumer, version)
+                Reserved::in_retries(broker, &broker.expressions, consumer, &pull.queue.topic, version)
             }
         };
         reserved.map(Box::new)
