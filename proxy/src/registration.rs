@@ -1,13 +1,14 @@
-//! Registers with each master the clients that use its topics, so that admin tools list them and transactions are
-//! checked. Only producer groups are registered with a Java broker, which would otherwise include the proxy when
-//! rebalancing queues among consumers.
+//! Registers the clients with every master, so that their filters count, transactions are checked and admin tools list
+//! them. A master without their topics gets them too, because it can get a topic at any time. Only producer groups are
+//! registered with a Java broker, which would otherwise include the proxy when rebalancing queues among consumers.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::join_all;
-use futures::{StreamExt, stream};
+use futures::StreamExt;
+use futures::future::{AbortHandle, OptionFuture, abortable};
+use futures::stream::FuturesUnordered;
 use protocol::bodies::heartbeat::{HeartbeatData, ProducerData};
 use protocol::bodies::proxied::{ProxiedClients, UnregisteredSenders};
 use protocol::codes::RequestCode;
@@ -18,18 +19,17 @@ use remoting::{Client, Response};
 use tokio::time::{sleep, timeout};
 use tracing::{debug, warn};
 
-use crate::cluster::CALL_TIMEOUT;
-use crate::cluster::metadata::Topic;
 use crate::cluster::server::{Failure, Server};
+use crate::cluster::{CALL_TIMEOUT, Health};
 use crate::error::{Code, ResponseError, Result, success};
 use crate::sessions::Profile;
 use crate::state::Proxy;
 
-/// Minimum and maximum interval between two rounds, unless a consumer waits for one.
+/// Minimum and maximum interval between two updates of a master. A new subscription does not wait for the minimum.
 const MIN_INTERVAL: Duration = Duration::from_millis(500);
 const MAX_INTERVAL: Duration = Duration::from_secs(10);
-/// How long a consumer's start waits for a round. Below the SDKs' request timeout of 3 s.
-const START_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a consumer waits for the masters to confirm its subscriptions. Below the SDKs' request timeout of 3 s.
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(2);
 /// Number of clients that fit in one frame even with the largest settings.
 const CLIENTS_PER_REQUEST: usize = 8;
 
@@ -42,98 +42,114 @@ struct Registration {
     producer_groups: BTreeSet<String>,
 }
 
+/// Serves each master separately, so that one that hangs delays no other.
 pub async fn run(proxy: Arc<Proxy>) {
     let own_id = format!("gantry-proxy@{}", client::message::unique_key());
-    let (mut registrations, mut masters) = (HashMap::new(), proxy.cluster.changes.subscribe());
+    let mut master_changes = proxy.cluster.changes.subscribe();
+    let mut running = FuturesUnordered::new();
+    let mut by_addr = HashMap::<String, AbortHandle>::new();
+
     loop {
         proxy.sessions.expire();
-        let last_report = proxy.sessions.last_report();
-        let clients = proxy.sessions.connected();
-        let topics = topics_of(&proxy, &clients).await;
-        // Any master may report a transaction of a topic that the producer has not declared.
-        let has_producers = clients.iter().any(|client| client.group().is_none());
-        let mut rounds = Vec::new();
-        for (broker, server) in proxy.cluster.masters() {
-            let is_on_broker = |name: &str| topics.get(name).is_some_and(|topic| topic.is_on(&broker));
-            let its_clients: Vec<_> =
-                clients.iter().filter(|client| client.topics().any(is_on_broker)).cloned().collect();
-            if has_producers || !its_clients.is_empty() {
-                rounds.push(sync_clients(
-                    &proxy,
-                    registrations.remove(&server.addr),
-                    server,
-                    its_clients,
-                    &own_id,
-                ));
-            }
-        }
-        registrations = join_all(rounds).await.into_iter().flatten().collect();
-        proxy.sessions.registered_reports.send_replace(last_report);
 
-        // An application may start dozens of consumers, one after the other.
-        let _ = timeout(MIN_INTERVAL, proxy.sessions.awaited.notified()).await;
+        let masters = proxy.cluster.masters();
+        let is_master = |addr: &str| masters.iter().any(|(_, master)| master.addr == addr);
+        by_addr.extract_if(|addr, _| !is_master(addr)).for_each(|(_, work)| work.abort());
+        proxy.confirmed_revisions.send_modify(|confirmed| confirmed.retain(|addr, _| is_master(addr)));
+
+        for (_, master) in masters {
+            by_addr.entry(master.addr.clone()).or_insert_with(|| {
+                let (work, handle) = abortable(keep_registered(&proxy, master, &own_id));
+                running.push(work);
+                handle
+            });
+        }
+
         tokio::select! {
-            () = proxy.sessions.changed.notified() => {}
-            _ = masters.changed() => {}
+            Some(_) = running.next() => {}
+            _ = master_changes.changed() => {}
             () = sleep(MAX_INTERVAL) => {}
         }
     }
 }
 
-/// Waits until the masters have been told about a report of settings. One that does not respond must not fail a client.
-pub async fn wait_for(proxy: &Proxy, report: u64) {
-    let mut registered = proxy.sessions.registered_reports.subscribe();
-    proxy.sessions.awaited.notify_one();
-    let _ = timeout(START_TIMEOUT, registered.wait_for(|last| *last >= report)).await;
-}
-
-/// Returns the routes of the clients' topics, omitting those whose lookup fails or times out.
-async fn topics_of(proxy: &Proxy, clients: &[Arc<Profile>]) -> HashMap<String, Arc<Topic>> {
-    let names: BTreeSet<String> =
-        clients.iter().flat_map(|client| client.topics()).map(str::to_owned).collect();
-    let find = |name: String| async move {
-        timeout(MIN_INTERVAL * 2, proxy.cluster.topic(&name)).await.ok()?.ok().map(|topic| (name, topic))
+/// Waits until the masters know a revision of the subscriptions. Until then, the other consumers of a group skip the
+/// messages that only a new one selects. A master that does not respond must not fail a client, so the wait is bounded.
+pub async fn wait_for(proxy: &Proxy, revision: u64) {
+    let is_everywhere = |confirmed: &HashMap<String, u64>| {
+        proxy.cluster.masters().iter().all(|(_, master)| {
+            // The proxy remembers a stopped or removed master for minutes.
+            let is_gone = matches!(master.health(), Health::Unlisted | Health::Lost);
+            is_gone || confirmed.get(&master.addr).is_some_and(|known| *known >= revision)
+        })
     };
-    stream::iter(names).map(find).buffer_unordered(256).filter_map(std::future::ready).collect().await
+
+    let mut confirmed = proxy.confirmed_revisions.subscribe();
+    let _ = timeout(CONFIRMATION_TIMEOUT, confirmed.wait_for(is_everywhere)).await;
 }
 
-/// Updates the clients registered with one master. After any failure, the next round registers all of them on a new
-/// connection.
-async fn sync_clients(
-    proxy: &Proxy,
-    registration: Option<Registration>,
-    server: Arc<Server>,
-    clients: Vec<Arc<Profile>>,
-    own_id: &str,
-) -> Option<(String, Registration)> {
-    let mut registration = match registration
-        .filter(|registration| !registration.client.is_lost() && !registration.client.is_outdated())
-    {
-        Some(registration) => registration,
-        None => {
-            let client = server.connect(Serialization::Json).await.ok()?;
-            Registration {
-                client,
-                lists_clients: true,
-                clients: HashMap::new(),
-                producer_groups: BTreeSet::new(),
+/// Keeps the clients registered with one master. After any failure, it registers all of them on a new connection.
+async fn keep_registered(proxy: &Proxy, master: Arc<Server>, own_id: &str) {
+    let mut changes = proxy.sessions.revision.subscribe();
+    let mut registration = None;
+
+    loop {
+        let revision = *changes.borrow_and_update();
+        let clients = proxy.sessions.connected();
+        let mut period = MAX_INTERVAL;
+
+        if registration.is_some() || !clients.is_empty() {
+            match Registration::renew(registration.take(), proxy, &master, &clients, own_id).await {
+                Ok(renewed) => {
+                    registration = Some(renewed);
+                    let addr = master.addr.clone();
+                    proxy.confirmed_revisions.send_modify(|confirmed| _ = confirmed.insert(addr, revision));
+                }
+                Err(ResponseError { code: Code::ProxyTimeout, message, .. }) => {
+                    debug!("clients not registered: {message}");
+                    period = Duration::ZERO;
+                }
+                Err(ResponseError { message, .. }) => warn!(
+                    addr = master.addr,
+                    "clients not registered, so their transactions are not checked: {message}"
+                ),
             }
         }
-    };
-    match registration.update(proxy, &clients, own_id).await {
-        Ok(()) => return Some((server.addr.clone(), registration)),
-        Err(ResponseError { code: Code::ProxyTimeout, message, .. }) => {
-            debug!("clients not registered: {message}")
+        drop(clients);
+
+        // An application may start dozens of consumers, one after the other.
+        let _ = timeout(MIN_INTERVAL, changes.clone().wait_for(|latest| *latest > revision)).await;
+        tokio::select! {
+            _ = changes.changed() => {}
+            Some(()) = OptionFuture::from(registration.as_ref().map(|it| it.client.lost())) => {}
+            () = sleep(period) => {}
         }
-        Err(ResponseError { message, .. }) => warn!(
-            addr = server.addr,
-            "clients not registered, so their transactions are not checked: {message}"
-        ),
     }
-    None
 }
 
 impl Registration {
+    /// Updates the clients on the connection of `old`, or on a new one if that cannot be used.
+    async fn renew(
+        old: Option<Registration>,
+        proxy: &Proxy,
+        master: &Server,
+        clients: &[Arc<Profile>],
+        own_id: &str,
+    ) -> Result<Registration> {
+        let mut registration = match old.filter(|old| !old.client.is_lost() && !old.client.is_outdated()) {
+            Some(usable) => usable,
+            None => Registration {
+                client: master.connect(Serialization::Json).await?,
+                lists_clients: true,
+                clients: HashMap::new(),
+                producer_groups: BTreeSet::new(),
+            },
+        };
+
+        registration.update(proxy, clients, own_id).await?;
+        Ok(registration)
+    }
+
     async fn update(&mut self, proxy: &Proxy, clients: &[Arc<Profile>], own_id: &str) -> Result<()> {
         if self.lists_clients {
             match self.list_clients(proxy, clients).await {

@@ -1,19 +1,19 @@
 //! Client sessions by id: their reported settings and telemetry streams. Sends and receives do not depend on a session,
 //! because a client may send them to another proxy.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
 
 use access::{Actions, Requirement};
 use frontend::users::Permissions;
 use parking_lot::Mutex;
+use protocol::bodies::heartbeat::SubscriptionData;
 use protocol::bodies::proxied::ProxiedClient;
 use rand::seq::IteratorRandom;
 use remoting::shares::Shares;
-use tokio::sync::{Notify, watch};
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::budget::Permit;
@@ -43,23 +43,26 @@ impl Profile {
         self.metadata.consumer.as_ref().map(|consumer| &*consumer.group_name)
     }
 
-    pub fn subscribed_topics(&self) -> impl Iterator<Item = &str> {
-        let subscriptions =
-            self.metadata.consumer.iter().flat_map(|consumer| &consumer.subscription_data_set);
-        subscriptions.map(|subscription| &*subscription.topic)
-    }
-
     pub fn topics(&self) -> impl Iterator<Item = &str> {
-        self.subscribed_topics().chain(self.metadata.producer_groups.iter().map(String::as_str))
+        let subscribed = self.subscriptions().map(|subscription| &*subscription.topic);
+        subscribed.chain(self.metadata.producer_groups.iter().map(String::as_str))
     }
 
     /// Returns the memory of the parts whose size the client chooses.
     fn size(&self) -> usize {
-        let subscriptions =
-            self.metadata.consumer.iter().flat_map(|consumer| &consumer.subscription_data_set);
-        let filters =
-            subscriptions.map(|subscription| size_of_val(subscription) + subscription.sub_string.len());
+        let filters = self
+            .subscriptions()
+            .map(|subscription| size_of_val(subscription) + subscription.sub_string.len());
         self.topics().map(|topic| size_of::<String>() + topic.len()).chain(filters).sum()
+    }
+
+    fn subscriptions(&self) -> impl Iterator<Item = &SubscriptionData> {
+        self.metadata.consumer.iter().flat_map(|consumer| &consumer.subscription_data_set)
+    }
+
+    /// Returns the topic, the filter type and the expression of each subscription. SDKs report them in any order.
+    fn filters(&self) -> BTreeSet<[&str; 3]> {
+        self.subscriptions().map(|it| [&*it.topic, &it.expression_type, &it.sub_string]).collect()
     }
 
     fn produces(&self, topic: &str) -> bool {
@@ -70,13 +73,8 @@ impl Profile {
 #[derive(Default)]
 pub struct Sessions {
     by_id: Mutex<HashMap<String, Session>>,
-    pub changed: Notify,
-    /// Counts the reports of settings.
-    reports: AtomicU64,
-    /// How many of them the masters have been told about.
-    pub registered_reports: watch::Sender<u64>,
-    /// A client waits for the next round of registrations.
-    pub awaited: Notify,
+    /// Counts the changes of subscriptions, and notifies of any change of the clients.
+    pub revision: watch::Sender<u64>,
 }
 
 struct Session {
@@ -100,8 +98,13 @@ impl Session {
 }
 
 impl Sessions {
-    /// Stores a client's settings. Returns the number of this report.
-    pub fn on_settings(&self, call: &Call, stream: &Arc<Stream>, mut profile: Profile) -> Result<u64> {
+    /// Stores a client's settings. Returns the revision that includes its subscriptions, if it is a consumer.
+    pub fn on_settings(
+        &self,
+        call: &Call,
+        stream: &Arc<Stream>,
+        mut profile: Profile,
+    ) -> Result<Option<u64>> {
         let (mut by_id, limit) = (self.by_id.lock(), call.proxy().config.max_clients);
         let mut streams = Vec::new();
         if let Some(old) = by_id.get(&call.client_id).filter(|old| old.belongs_to(call)) {
@@ -131,6 +134,13 @@ impl Sessions {
             by_id.retain(|_, session| !session.streams.is_empty() || session.user != largest);
         }
         streams.push(stream.clone());
+
+        let is_consumer = profile.group().is_some();
+        let connected = by_id.get(&call.client_id).filter(|old| !old.streams.is_empty());
+        let is_repeated = connected.is_some_and(|old| {
+            old.profile.group() == profile.group() && old.profile.filters() == profile.filters()
+        });
+
         let user = call.account.as_ref().map(|account| account.name.clone());
         by_id.insert(
             call.client_id.clone(),
@@ -143,21 +153,16 @@ impl Sessions {
                 last_seen: Instant::now(),
             },
         );
-        let report = self.reports.fetch_add(1, SeqCst) + 1;
-        self.changed.notify_one();
-        Ok(report)
-    }
 
-    /// Returns the number of the last report. A later call of [`Sessions::connected`] includes it.
-    pub fn last_report(&self) -> u64 {
-        self.reports.load(SeqCst)
+        self.revision.send_modify(|revision| *revision += u64::from(is_consumer && !is_repeated));
+        Ok(is_consumer.then(|| *self.revision.borrow()))
     }
 
     pub fn on_stream_ended(&self, client_id: &str, stream: &Arc<Stream>) {
         if let Some(session) = self.by_id.lock().get_mut(client_id) {
             session.streams.retain(|other| !Arc::ptr_eq(other, stream));
             session.last_seen = Instant::now();
-            self.changed.notify_one();
+            self.notify();
         }
     }
 
@@ -186,7 +191,7 @@ impl Sessions {
             && is_allowed(session)
         {
             Arc::make_mut(&mut session.profile).metadata.producer_groups.push(topic.to_owned());
-            self.changed.notify_one();
+            self.notify();
         }
     }
 
@@ -200,7 +205,11 @@ impl Sessions {
 
     pub fn remove(&self, client_id: &str) {
         self.by_id.lock().remove(client_id);
-        self.changed.notify_one();
+        self.notify();
+    }
+
+    fn notify(&self) {
+        self.revision.send_modify(|_| ());
     }
 
     /// Returns whether a client has a session, with or without a stream. One that has shut down has none.

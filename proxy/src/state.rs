@@ -1,5 +1,6 @@
 //! State shared by all calls of a proxy.
 
+use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
 use daemon::signals::Shutdown;
@@ -8,6 +9,7 @@ use frontend::slots::Slots;
 use frontend::users::Permissions;
 use remoting::OnRequest;
 use remoting::transfers::Transfers;
+use tokio::sync::watch;
 
 use crate::budget::Budget;
 use crate::clients::Clients;
@@ -32,6 +34,8 @@ pub struct Proxy {
     pub presence: Arc<Exchange>,
     pub watches: Arc<Watches>,
     pub sessions: Sessions,
+    /// The last [`Sessions::revision`] that each master has confirmed, by its address.
+    pub confirmed_revisions: watch::Sender<HashMap<String, u64>>,
     pub renewals: Renewals,
     pub counters: Counters,
     pub connections: Arc<Slots>,
@@ -66,6 +70,7 @@ impl Proxy {
                 cluster,
                 permissions,
                 sessions: Sessions::default(),
+                confirmed_revisions: watch::Sender::default(),
                 renewals: Renewals::default(),
                 counters: Counters::new(),
                 connections: Slots::new(config.max_connections),

@@ -96,8 +96,7 @@ async fn listen(
                 } else {
                     pin.get_or_insert_with(|| call.connection.pins.clone());
                 }
-                let is_consumer = profile.group().is_some();
-                let report = call.proxy().sessions.on_settings(call, stream, profile)?;
+                let revision = call.proxy().sessions.on_settings(call, stream, profile)?;
 
                 let is_start = std::mem::take(&mut is_first);
                 let presence = async {
@@ -107,10 +106,9 @@ async fn listen(
                         call.proxy().presence.sync(call.client(), Instant::now() + CALL_TIMEOUT).await;
                     }
                 };
-                // Until the masters know its filter, the other consumers of its group skip the messages that only it selects.
                 let filters = async {
-                    if is_start && is_consumer {
-                        registration::wait_for(call.proxy(), report).await;
+                    if let Some(revision) = revision {
+                        registration::wait_for(call.proxy(), revision).await;
                     }
                 };
                 Box::pin(join(presence, filters)).await;

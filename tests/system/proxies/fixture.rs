@@ -135,7 +135,7 @@ impl Fixture {
     }
 
     pub fn consumer<'a>(&'a self, id: &'a str, group: &'a str, topic: &'a str) -> Consumer<'a> {
-        Consumer { fixture: self, id, group, topic }
+        Consumer { fixture: self, id, group, topic, filter: None }
     }
 }
 
@@ -145,6 +145,7 @@ pub struct Consumer<'a> {
     id: &'a str,
     group: &'a str,
     topic: &'a str,
+    filter: Option<FilterExpression>,
 }
 
 #[derive(Debug)]
@@ -155,6 +156,11 @@ pub struct Received {
 }
 
 impl Consumer<'_> {
+    pub fn with_tag(self, tag: &str) -> Self {
+        let filter = FilterExpression { r#type: FilterType::Tag.into(), expression: tag.into() };
+        Consumer { filter: Some(filter), ..self }
+    }
+
     pub async fn connect(&self, proxy: usize) -> Channel {
         let mut channel = Channel::connect(&self.fixture.proxies[proxy].addr(), self.id).await.unwrap();
         channel.timeout = Duration::from_secs(70);
@@ -162,7 +168,8 @@ impl Consumer<'_> {
     }
 
     pub async fn open_telemetry(&self, channel: &Channel, kind: ClientType) -> (Requests, Responses) {
-        let subscriptions = vec![SubscriptionEntry { topic: name(self.topic), expression: None }];
+        let subscriptions =
+            vec![SubscriptionEntry { topic: name(self.topic), expression: self.filter.clone() }];
         let subscription = Subscription { group: name(self.group), subscriptions, ..Default::default() };
         let (client_type, pub_sub) = (Some(kind.into()), Some(settings::PubSub::Subscription(subscription)));
         let command = Some(Command::Settings(Settings { client_type, pub_sub, ..Default::default() }));
@@ -197,6 +204,7 @@ impl Consumer<'_> {
         ReceiveMessageRequest {
             group: name(self.group),
             message_queue: Some(MessageQueue { topic: name(self.topic), broker, ..Default::default() }),
+            filter_expression: self.filter.clone(),
             batch_size: 16,
             invisible_duration: Some(duration(600_000)),
             long_polling_timeout: Some(duration(poll_ms)),

@@ -5,13 +5,17 @@ use std::time::{Duration, Instant};
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message::NewRecord;
 use proxy::grpc::client::Channel;
-use proxy::v2::TelemetryCommand;
+use proxy::v2::settings::PubSub;
 use proxy::v2::telemetry_command::Command;
+use proxy::v2::{FilterExpression, FilterType, Settings, Subscription, SubscriptionEntry, TelemetryCommand};
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
 use crate::grpc::fixture::*;
 use crate::grpc::scripted::{ReceivedRequest, ScriptedServer};
+
+/// How long the proxy waits for a master that does not confirm a filter.
+const START_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Responds to requests until one contains `text`, and returns that one.
 pub async fn expect_request_containing(broker: &mut ScriptedServer, text: &str) -> ReceivedRequest {
@@ -44,15 +48,40 @@ async fn client_is_registered_with_each_new_master_under_its_proxy_header_addres
 }
 
 #[tokio::test]
-async fn a_consumer_starts_when_the_masters_know_its_filter_or_have_had_time_to_respond() {
+async fn a_consumer_keeps_waiting_for_a_master_after_a_failed_registration() {
     let mut w = Fixture::start(&[]).await;
     w.canned.lock().remove(&RequestCode::PROXIED_CLIENTS);
+    let mut master = std::mem::replace(&mut w.one, ScriptedServer::start(w.canned.clone()).await);
 
     let began = Instant::now();
-    let _stream = w.open_telemetry(consumer()).await.unwrap();
+    let fail_once = async { master.expect(RequestCode::PROXIED_CLIENTS).await.disconnect() };
+    let (stream, ()) = tokio::join!(w.open_telemetry(consumer()), fail_once);
 
-    assert!(began.elapsed() >= Duration::from_secs(2), "it did not wait for the master");
-    expect_request_containing(&mut w.one, "subscriptionDataSet").await;
+    let _stream = stream.unwrap();
+    assert!(began.elapsed() >= START_TIMEOUT, "it did not wait for the master");
+    expect_request_containing(&mut master, "subscriptionDataSet").await;
+}
+
+#[tokio::test]
+async fn a_changed_filter_waits_for_the_masters_like_the_first() {
+    let mut w = Fixture::start(&[]).await;
+    let (requests, mut responses) = w.open_telemetry(consumer()).await.unwrap();
+    w.canned.lock().remove(&RequestCode::PROXIED_CLIENTS);
+
+    let expression = Some(FilterExpression { r#type: FilterType::Tag.into(), expression: "paid".into() });
+    let subscriptions = vec![SubscriptionEntry { topic: name("T"), expression }];
+    let subscription = Subscription { group: name("G"), subscriptions, ..Default::default() };
+    let settings = Settings { pub_sub: Some(PubSub::Subscription(subscription)), ..Default::default() };
+
+    let began = Instant::now();
+    requests
+        .send(TelemetryCommand { status: None, command: Some(Command::Settings(settings)) })
+        .await
+        .unwrap();
+    with_timeout(responses.next::<TelemetryCommand>()).await.unwrap().unwrap();
+
+    assert!(began.elapsed() >= START_TIMEOUT, "it did not wait for the master");
+    expect_request_containing(&mut w.one, r#""subString":"paid""#).await;
 }
 
 #[tokio::test]
