@@ -55,7 +55,7 @@ pub async fn run(proxy: Arc<Proxy>) {
         let masters = proxy.cluster.masters();
         let is_master = |addr: &str| masters.iter().any(|(_, master)| master.addr == addr);
         by_addr.extract_if(|addr, _| !is_master(addr)).for_each(|(_, work)| work.abort());
-        proxy.confirmed_revisions.send_modify(|confirmed| confirmed.retain(|addr, _| is_master(addr)));
+        proxy.settled_revisions.send_modify(|settled| settled.retain(|addr, _| is_master(addr)));
 
         for (_, master) in masters {
             by_addr.entry(master.addr.clone()).or_insert_with(|| {
@@ -76,22 +76,21 @@ pub async fn run(proxy: Arc<Proxy>) {
 /// Waits until the masters know a revision of the subscriptions. Until then, the other consumers of a group skip the
 /// messages that only a new one selects. A master that does not respond must not fail a client, so the wait is bounded.
 pub async fn wait_for(proxy: &Proxy, revision: u64) {
-    let is_everywhere = |confirmed: &HashMap<String, u64>| {
+    let is_everywhere = |settled: &HashMap<String, u64>| {
         proxy.cluster.masters().iter().all(|(_, master)| {
-            // The proxy remembers a stopped or removed master for minutes.
-            let is_gone = matches!(master.health(), Health::Unlisted | Health::Lost);
-            is_gone || confirmed.get(&master.addr).is_some_and(|known| *known >= revision)
+            master.health() == Health::Lost || settled.get(&master.addr).is_some_and(|last| *last >= revision)
         })
     };
 
-    let mut confirmed = proxy.confirmed_revisions.subscribe();
-    let _ = timeout(CONFIRMATION_TIMEOUT, confirmed.wait_for(is_everywhere)).await;
+    let mut settled = proxy.settled_revisions.subscribe();
+    let _ = timeout(CONFIRMATION_TIMEOUT, settled.wait_for(is_everywhere)).await;
 }
 
 /// Keeps the clients registered with one master. After any failure, it registers all of them on a new connection.
 async fn keep_registered(proxy: &Proxy, master: Arc<Server>, own_id: &str) {
     let mut changes = proxy.sessions.revision.subscribe();
     let mut registration = None;
+    let mut rejections = 0_u32;
 
     loop {
         let revision = *changes.borrow_and_update();
@@ -99,23 +98,39 @@ async fn keep_registered(proxy: &Proxy, master: Arc<Server>, own_id: &str) {
         let mut period = MAX_INTERVAL;
 
         if registration.is_some() || !clients.is_empty() {
-            match Registration::renew(registration.take(), proxy, &master, &clients, own_id).await {
+            let is_settled = match Registration::renew(registration.take(), proxy, &master, clients, own_id)
+                .await
+            {
                 Ok(renewed) => {
                     registration = Some(renewed);
-                    let addr = master.addr.clone();
-                    proxy.confirmed_revisions.send_modify(|confirmed| _ = confirmed.insert(addr, revision));
+                    rejections = 0;
+                    true
                 }
                 Err(ResponseError { code: Code::ProxyTimeout, message, .. }) => {
                     debug!("clients not registered: {message}");
                     period = Duration::ZERO;
+                    // The proxy remembers a stopped or removed master for minutes.
+                    master.health() == Health::Unlisted
                 }
-                Err(ResponseError { message, .. }) => warn!(
-                    addr = master.addr,
-                    "clients not registered, so their transactions are not checked: {message}"
-                ),
+                Err(ResponseError { code, message, .. }) => {
+                    if rejections == 0 {
+                        warn!(
+                            addr = master.addr,
+                            "clients not registered, so their filters and transaction checks may be missed: {message}"
+                        );
+                    }
+                    period = MAX_INTERVAL.min(MIN_INTERVAL * rejections);
+                    rejections = rejections.saturating_add(1);
+                    matches!(code, Code::Unauthorized | Code::Forbidden)
+                }
+            };
+
+            if is_settled {
+                proxy
+                    .settled_revisions
+                    .send_modify(|settled| _ = settled.insert(master.addr.clone(), revision));
             }
         }
-        drop(clients);
 
         // An application may start dozens of consumers, one after the other.
         let _ = timeout(MIN_INTERVAL, changes.clone().wait_for(|latest| *latest > revision)).await;
@@ -133,7 +148,7 @@ impl Registration {
         old: Option<Registration>,
         proxy: &Proxy,
         master: &Server,
-        clients: &[Arc<Profile>],
+        clients: Vec<Arc<Profile>>,
         own_id: &str,
     ) -> Result<Registration> {
         let mut registration = match old.filter(|old| !old.client.is_lost() && !old.client.is_outdated()) {
@@ -146,7 +161,7 @@ impl Registration {
             },
         };
 
-        registration.update(proxy, clients, own_id).await?;
+        registration.update(proxy, &clients, own_id).await?;
         Ok(registration)
     }
 

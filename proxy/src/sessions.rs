@@ -98,7 +98,7 @@ impl Session {
 }
 
 impl Sessions {
-    /// Stores a client's settings. Returns the revision that includes its subscriptions, if it is a consumer.
+    /// Stores a client's settings. If they have new subscriptions, returns the revision that includes them.
     pub fn on_settings(
         &self,
         call: &Call,
@@ -135,11 +135,11 @@ impl Sessions {
         }
         streams.push(stream.clone());
 
-        let is_consumer = profile.group().is_some();
         let connected = by_id.get(&call.client_id).filter(|old| !old.streams.is_empty());
         let is_repeated = connected.is_some_and(|old| {
             old.profile.group() == profile.group() && old.profile.filters() == profile.filters()
         });
+        let has_new_subscriptions = profile.group().is_some() && !is_repeated;
 
         let user = call.account.as_ref().map(|account| account.name.clone());
         by_id.insert(
@@ -154,8 +154,8 @@ impl Sessions {
             },
         );
 
-        self.revision.send_modify(|revision| *revision += u64::from(is_consumer && !is_repeated));
-        Ok(is_consumer.then(|| *self.revision.borrow()))
+        self.revision.send_modify(|revision| *revision += u64::from(has_new_subscriptions));
+        Ok(has_new_subscriptions.then(|| *self.revision.borrow()))
     }
 
     pub fn on_stream_ended(&self, client_id: &str, stream: &Arc<Stream>) {

@@ -34,8 +34,8 @@ pub struct Proxy {
     pub presence: Arc<Exchange>,
     pub watches: Arc<Watches>,
     pub sessions: Sessions,
-    /// The last [`Sessions::revision`] that each master has confirmed, by its address.
-    pub confirmed_revisions: watch::Sender<HashMap<String, u64>>,
+    /// By the address of each master, the last [`Sessions::revision`] that it has confirmed or will not confirm.
+    pub settled_revisions: watch::Sender<HashMap<String, u64>>,
     pub renewals: Renewals,
     pub counters: Counters,
     pub connections: Arc<Slots>,
@@ -70,7 +70,7 @@ impl Proxy {
                 cluster,
                 permissions,
                 sessions: Sessions::default(),
-                confirmed_revisions: watch::Sender::default(),
+                settled_revisions: watch::Sender::default(),
                 renewals: Renewals::default(),
                 counters: Counters::new(),
                 connections: Slots::new(config.max_connections),

@@ -1,6 +1,8 @@
 //! Tests that a consumer's filter counts from its start, before its first receive.
 
+use protocol::codes::RequestCode;
 use proxy::v2::ClientType;
+use testkit::wait::until;
 
 use super::fixture::{Consumer, Fixture, receive};
 
@@ -41,4 +43,24 @@ async fn a_filter_counts_on_a_master_that_gets_the_topic_later() {
     fixture.create_topic("T", "NORMAL");
 
     assert_old_leaves_the_message(&fixture, &old, &new).await;
+}
+
+/// A copy with default settings would replace the real group in a scale-in or a migration.
+#[tokio::test]
+async fn a_consumer_creates_its_group_only_on_masters_that_have_its_topic() {
+    let fixture = Fixture::start();
+    fixture.create_topic("T", "NORMAL");
+    let has_group = |group: &str| {
+        let groups = fixture.call(0, RequestCode::GET_ALL_SUBSCRIPTIONGROUP_CONFIG, &[], b"").body;
+        String::from_utf8(groups).unwrap().contains(group)
+    };
+
+    let unrelated = fixture.consumer("unrelated", "Unrelated", "Elsewhere");
+    let related = fixture.consumer("related", "Related", "T");
+    let _unrelated_stream =
+        unrelated.open_telemetry(&unrelated.connect(0).await, ClientType::SimpleConsumer).await;
+    let _related_stream = related.open_telemetry(&related.connect(0).await, ClientType::SimpleConsumer).await;
+
+    until("the group of T exists", || has_group("Related"));
+    assert!(!has_group("Unrelated"));
 }

@@ -62,7 +62,9 @@ impl Reserved {
         version: Option<i64>,
     ) -> Option<Reserved> {
         let Consumer { connection, group } = consumer;
-        let Some([own, others]) = catalog.clients.filters_for_retries(connection, group, retry_topic, version) else {
+        let Some([own, others]) =
+            catalog.clients.filters_for_retries(connection, group, retry_topic, version)
+        else {
             let is_unknown = version.is_some() && catalog.clients.client_id_on(connection, group).is_none();
             return is_unknown.then(Reserved::everything);
         };

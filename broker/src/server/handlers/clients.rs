@@ -98,7 +98,14 @@ pub fn forwarded_heartbeat(
 /// Registers the clients behind a proxy. Also creates retry topics, because tools use them to find a group's brokers.
 pub fn proxied(broker: &Broker, peer: &Peer, changes: &ProxiedClients) -> Result<(), ResponseError> {
     broker.clients.on_proxied(peer, changes, Instant::now())?;
-    for consumer in changes.joined.iter().filter_map(|client| client.consumer.as_ref()) {
+
+    // Proxies report every consumer to every master. Where its group does not belong, a copy with default settings could
+    // later replace the real one.
+    let has_its_topic = |consumer: &&ConsumerData| {
+        consumer.subscription_data_set.iter().any(|data| broker.topics.get(&data.topic).is_some())
+    };
+    for consumer in changes.joined.iter().filter_map(|client| client.consumer.as_ref()).filter(has_its_topic)
+    {
         if let Err(error) = create_group(broker, consumer) {
             tracing::debug!(group = consumer.group_name, "group not created: {}", error.remark);
         }

@@ -15,7 +15,7 @@ use crate::grpc::fixture::*;
 use crate::grpc::scripted::{ReceivedRequest, ScriptedServer};
 
 /// How long the proxy waits for a master that does not confirm a filter.
-const START_TIMEOUT: Duration = Duration::from_secs(2);
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Responds to requests until one contains `text`, and returns that one.
 pub async fn expect_request_containing(broker: &mut ScriptedServer, text: &str) -> ReceivedRequest {
@@ -54,11 +54,14 @@ async fn a_consumer_keeps_waiting_for_a_master_after_a_failed_registration() {
     let mut master = std::mem::replace(&mut w.one, ScriptedServer::start(w.canned.clone()).await);
 
     let began = Instant::now();
-    let fail_once = async { master.expect(RequestCode::PROXIED_CLIENTS).await.disconnect() };
-    let (stream, ()) = tokio::join!(w.open_telemetry(consumer()), fail_once);
+    let fail_twice = async {
+        master.expect(RequestCode::PROXIED_CLIENTS).await.disconnect();
+        master.expect(RequestCode::PROXIED_CLIENTS).await.respond_with(ResponseCode::SYSTEM_BUSY);
+    };
+    let (stream, ()) = tokio::join!(w.open_telemetry(consumer()), fail_twice);
 
     let _stream = stream.unwrap();
-    assert!(began.elapsed() >= START_TIMEOUT, "it did not wait for the master");
+    assert!(began.elapsed() >= CONFIRMATION_TIMEOUT, "it did not wait for the master");
     expect_request_containing(&mut master, "subscriptionDataSet").await;
 }
 
@@ -80,7 +83,7 @@ async fn a_changed_filter_waits_for_the_masters_like_the_first() {
         .unwrap();
     with_timeout(responses.next::<TelemetryCommand>()).await.unwrap().unwrap();
 
-    assert!(began.elapsed() >= START_TIMEOUT, "it did not wait for the master");
+    assert!(began.elapsed() >= CONFIRMATION_TIMEOUT, "it did not wait for the master");
     expect_request_containing(&mut w.one, r#""subString":"paid""#).await;
 }
 
