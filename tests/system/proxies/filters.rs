@@ -1,7 +1,11 @@
 //! Tests that a consumer's filter counts from its start, before its first receive.
 
+use std::time::Duration;
+
 use protocol::codes::RequestCode;
 use proxy::v2::ClientType;
+use testkit::timed::bound;
+use testkit::wait::asynchronous::within;
 use testkit::wait::until;
 
 use super::fixture::{Consumer, Fixture, receive};
@@ -43,6 +47,24 @@ async fn a_filter_counts_on_a_master_that_gets_the_topic_later() {
     fixture.create_topic("T", "NORMAL");
 
     assert_old_leaves_the_message(&fixture, &old, &new).await;
+}
+
+#[tokio::test]
+async fn consumers_start_without_waiting_for_a_stopped_master() {
+    let fixture = Fixture::start();
+    fixture.create_topic("T", "NORMAL");
+    let first = fixture.consumer("first", "G", "T");
+    let _stream = first.open_telemetry(&first.connect(0).await, ClientType::SimpleConsumer).await;
+    fixture.masters[2].kill();
+
+    // A wait of 2 s for each would exceed even the deadline of `make test`.
+    let start_all = async {
+        for id in (0..100).map(|number| number.to_string()) {
+            let consumer = fixture.consumer(&id, "G", "T");
+            consumer.open_telemetry(&consumer.connect(0).await, ClientType::SimpleConsumer).await;
+        }
+    };
+    within("the consumers have started", bound(Duration::from_secs(10)), start_all).await;
 }
 
 /// A copy with default settings would replace the real group in a scale-in or a migration.
