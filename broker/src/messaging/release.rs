@@ -142,9 +142,11 @@ fn release_on_master(
     let expired_end = store.expired_end(now_ms);
     let overdue =
         survey.awaited.into_iter().filter(|it| it.physical < expired_end && it.holder != Holder::Unknown);
+    // In a short log, readers are near the end without having read anything.
+    let has_passed_segment = by_readers.consumed_end >= store.segment_bytes();
     let findings = Findings {
         released,
-        is_consumed: by_readers.consumed_end + store.segment_bytes() >= end,
+        is_consumed: has_passed_segment && by_readers.consumed_end + store.segment_bytes() >= end,
         overdue: overdue.map(|it| it.holder).chain(survey.overdue_in_archive).take(MAX_OVERDUE).collect(),
         held_in_archive: survey.held_in_archive,
     };

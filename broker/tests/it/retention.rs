@@ -297,6 +297,30 @@ async fn a_full_disk_rejects_sends_until_they_are_consumed_and_keeps_a_dead_lett
     running.stop().await;
 }
 
+/// The forecast of a disk rules out rejections if the log counts as consumed.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_short_log_counts_as_consumed_only_when_its_readers_have_left_the_first_segment() {
+    let dir = tempfile::tempdir().unwrap();
+    let member = Member::start(dir.path(), &SMALL).await;
+    let is_consumed = || {
+        tokio::task::block_in_place(|| cleaning::release_segments(&member.broker, Timing::WhenDue)).unwrap();
+        member.broker.holds.findings(&member.broker.store).unwrap().is_consumed
+    };
+
+    let mut wire = member.connect().await;
+    wire.create_topic("T", "1", "6").await;
+    member.broker.put_group(new_group("G")).unwrap();
+    member.broker.offsets.set("G", "T", 0, 0);
+    while member.broker.store.written() < SEGMENT_BYTES {
+        assert_eq!(wire.put("T", &"x".repeat(30_000), "").await.code, ResponseCode::SUCCESS);
+    }
+    assert!(!is_consumed());
+
+    let end = bounds(&mut wire, "T").await.end;
+    commit(&mut wire, end).await;
+    assert!(is_consumed());
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_slave_with_a_smaller_disk_deletes_what_is_consumed_and_nothing_else() {
     let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
