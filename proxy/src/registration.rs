@@ -42,6 +42,34 @@ struct Registration {
     producer_groups: BTreeSet<String>,
 }
 
+/// What follows an attempt to register with a master.
+#[derive(Debug, PartialEq, Eq)]
+struct Next {
+    /// Whether consumers stop waiting for this master, because it has confirmed, or will not do so soon.
+    is_settled: bool,
+    /// The time to the next attempt, unless the clients change. It follows [`MIN_INTERVAL`].
+    period: Duration,
+    /// The number of error responses since the last success.
+    rejections: u32,
+}
+
+impl Next {
+    fn decide(failure: Option<Code>, health: Health, rejections: u32) -> Next {
+        match failure {
+            None => Next { is_settled: true, period: MAX_INTERVAL, rejections: 0 },
+            // The proxy remembers a stopped or removed master for minutes.
+            Some(Code::ProxyTimeout) => {
+                Next { is_settled: health == Health::Unlisted, period: Duration::ZERO, rejections }
+            }
+            Some(code) => Next {
+                is_settled: matches!(code, Code::Unauthorized | Code::Forbidden),
+                period: MAX_INTERVAL.min(MIN_INTERVAL.saturating_mul(rejections)),
+                rejections: rejections.saturating_add(1),
+            },
+        }
+    }
+}
+
 /// Serves each master separately, so that one that hangs delays no other.
 pub async fn run(proxy: Arc<Proxy>) {
     let own_id = format!("gantry-proxy@{}", client::message::unique_key());
@@ -98,34 +126,23 @@ async fn keep_registered(proxy: &Proxy, master: Arc<Server>, own_id: &str) {
         let mut period = MAX_INTERVAL;
 
         if registration.is_some() || !clients.is_empty() {
-            let is_settled = match Registration::renew(registration.take(), proxy, &master, clients, own_id)
-                .await
-            {
-                Ok(renewed) => {
-                    registration = Some(renewed);
-                    rejections = 0;
-                    true
-                }
-                Err(ResponseError { code: Code::ProxyTimeout, message, .. }) => {
-                    debug!("clients not registered: {message}");
-                    period = Duration::ZERO;
-                    // The proxy remembers a stopped or removed master for minutes.
-                    master.health() == Health::Unlisted
-                }
-                Err(ResponseError { code, message, .. }) => {
-                    if rejections == 0 {
-                        warn!(
-                            addr = master.addr,
-                            "clients not registered, so their filters and transaction checks may be missed: {message}"
-                        );
-                    }
-                    period = MAX_INTERVAL.min(MIN_INTERVAL * rejections);
-                    rejections = rejections.saturating_add(1);
-                    matches!(code, Code::Unauthorized | Code::Forbidden)
-                }
-            };
+            let renewed = Registration::renew(registration.take(), proxy, &master, clients, own_id).await;
+            let failure = renewed.as_ref().err();
+            let next = Next::decide(failure.map(|error| error.code), master.health(), rejections);
+            match failure {
+                Some(error) if rejections == 0 && next.rejections > 0 => warn!(
+                    addr = master.addr,
+                    "clients not registered, so their filters and transaction checks may be missed: {}",
+                    error.message
+                ),
+                Some(error) => debug!("clients not registered: {}", error.message),
+                None => {}
+            }
 
-            if is_settled {
+            registration = renewed.ok();
+            rejections = next.rejections;
+            period = next.period;
+            if next.is_settled {
                 proxy
                     .settled_revisions
                     .send_modify(|settled| _ = settled.insert(master.addr.clone(), revision));
@@ -233,5 +250,42 @@ impl Registration {
 
     async fn call(&self, code: RequestCode, fields: &[(&str, &str)], body: &[u8]) -> Result<Response> {
         success(self.client.call(code, &Fields(fields), body, CALL_TIMEOUT).await.map_err(Failure::from)?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Code::{Forbidden, ProxyTimeout, TooManyRequests};
+    use super::Health::{Alive, Silent, Unlisted};
+    use super::*;
+
+    #[test]
+    fn consumers_wait_only_for_a_master_that_may_still_confirm() {
+        let next = |is_settled, period_ms, rejections| Next {
+            is_settled,
+            period: Duration::from_millis(period_ms),
+            rejections,
+        };
+        let cases = [
+            ("confirmed", None, Alive, 3, next(true, 10_000, 0)),
+            ("hanging", Some(ProxyTimeout), Silent, 0, next(false, 0, 0)),
+            ("connection lost", Some(ProxyTimeout), Alive, 2, next(false, 0, 2)),
+            ("stopped", Some(ProxyTimeout), Unlisted, 0, next(true, 0, 0)),
+            ("busy", Some(TooManyRequests), Alive, 0, next(false, 0, 1)),
+            ("busy again", Some(TooManyRequests), Alive, 2, next(false, 1_000, 3)),
+            ("busy for long", Some(TooManyRequests), Alive, 99, next(false, 10_000, 100)),
+            (
+                "busy, after a restart of the name servers",
+                Some(TooManyRequests),
+                Unlisted,
+                0,
+                next(false, 0, 1),
+            ),
+            ("forbidding", Some(Forbidden), Alive, 1, next(true, 500, 2)),
+        ];
+
+        for (name, failure, health, rejections, expected) in cases {
+            assert_eq!(Next::decide(failure, health, rejections), expected, "{name}");
+        }
     }
 }
