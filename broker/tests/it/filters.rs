@@ -313,6 +313,27 @@ async fn a_grpc_consumer_without_its_telemetry_stream_keeps_a_filter_that_the_ot
     assert_eq!(bodies(&popped), ["a"]);
 }
 
+/// `mqadmin` finds the brokers of a consumer group through the route of its retry topic.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_grpc_consumer_gets_a_retry_topic_on_a_master_that_gets_its_topic_later() {
+    let dir = tempfile::tempdir().unwrap();
+    let broker = Running::start(dir.path(), &[]).await;
+    let mut proxy = broker.connect().await;
+    let has_retry_topic = async |proxy: &mut Wire| {
+        proxy.call(RequestCode::PROXIED_CLIENTS, &[], b"{}").await;
+        let response = proxy.call(RequestCode::GET_TOPIC_CONFIG, &[("topic", "%RETRY%G")], b"").await;
+        response.code == ResponseCode::SUCCESS
+    };
+
+    let joined = json!({"joined": [grpc_consumer("a")]}).to_string();
+    proxy.call(RequestCode::PROXIED_CLIENTS, &[], joined.as_bytes()).await;
+    assert!(!has_retry_topic(&mut proxy).await);
+
+    proxy.create_topic("T", "1", "6").await;
+    proxy.call(RequestCode::POP_MESSAGE, &[pop_fields("a"), vec![("clientId", "a")]].concat(), b"").await;
+    assert!(has_retry_topic(&mut proxy).await);
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_pull_consumer_that_commits_its_last_message_also_passes_those_that_it_does_not_select() {
     let dir = tempfile::tempdir().unwrap();

@@ -57,7 +57,7 @@ pub fn heartbeat(
     let mut is_new = false;
     let mut has_started = false;
     for consumer in data.consumer_data_set.iter().filter(|_| !data.without_sub) {
-        is_new |= create_group(broker, consumer)?;
+        is_new |= create_group(broker, &consumer.group_name, consumer.unit_mode)?;
         ordered_use::on_heartbeat(broker, consumer);
         has_started |=
             broker.groups.get(&consumer.group_name).is_some() && start_time::on_heartbeat(broker, consumer);
@@ -99,27 +99,37 @@ pub fn forwarded_heartbeat(
 pub fn proxied(broker: &Broker, peer: &Peer, changes: &ProxiedClients) -> Result<(), ResponseError> {
     broker.clients.on_proxied(peer, changes, Instant::now())?;
 
-    // Proxies report every consumer to every master. Where its group does not belong, a copy with default settings could
-    // later replace the real one.
-    let has_its_topic = |consumer: &&ConsumerData| {
-        consumer.subscription_data_set.iter().any(|data| broker.topics.get(&data.topic).is_some())
-    };
-    for consumer in changes.joined.iter().filter_map(|client| client.consumer.as_ref()).filter(has_its_topic)
-    {
-        if let Err(error) = create_group(broker, consumer) {
-            tracing::debug!(group = consumer.group_name, "group not created: {}", error.remark);
+    for group in groups_that_belong_here(broker, changes) {
+        if let Err(error) = create_group(broker, &group, false) {
+            tracing::debug!(group, "group not created: {}", error.remark);
         }
     }
     Ok(())
 }
 
-/// Creates a consumer's group and retry topic. Returns whether either was missing.
-fn create_group(broker: &Broker, consumer: &ConsumerData) -> Result<bool, ResponseError> {
-    let name = &consumer.group_name;
+/// Proxies report every consumer to every master. Where its group does not belong, a copy with default settings could
+/// later replace the real one.
+fn groups_that_belong_here(broker: &Broker, changes: &ProxiedClients) -> Vec<String> {
+    // This is the periodic request. If a topic has arrived after its consumers, their pops have created their groups.
+    if *changes == ProxiedClients::default() {
+        let mut groups = broker.clients.proxied_groups();
+        groups.retain(|group| broker.groups.get(group).is_some());
+        return groups;
+    }
+
+    let has_its_topic = |consumer: &&ConsumerData| {
+        consumer.subscription_data_set.iter().any(|data| broker.topics.get(&data.topic).is_some())
+    };
+    let consumers = changes.joined.iter().filter_map(|client| client.consumer.as_ref());
+    consumers.filter(has_its_topic).map(|consumer| consumer.group_name.clone()).collect()
+}
+
+/// Creates a consumer group and its retry topic. Returns whether either was missing.
+fn create_group(broker: &Broker, name: &str, is_unit: bool) -> Result<bool, ResponseError> {
     let mut is_new = broker.groups.get(name).is_none();
     let Some(group) = broker.group_or_create(name)? else { return Ok(is_new) };
 
-    let topic_sys_flag = if consumer.unit_mode { topic_sys_flag::UNIT_SUB } else { 0 };
+    let topic_sys_flag = if is_unit { topic_sys_flag::UNIT_SUB } else { 0 };
     let retry = TopicConfig { topic_sys_flag, ..retry_topic_config(name, group.retry_queue_nums.max(1)) };
     if broker.topics.get(&retry.topic_name).is_none() {
         is_new = true;

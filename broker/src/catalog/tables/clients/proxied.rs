@@ -98,6 +98,11 @@ impl Clients {
         Ok(())
     }
 
+    /// Returns the consumer groups that have members behind a proxy.
+    pub fn proxied_groups(&self) -> Vec<String> {
+        self.proxied.lock().consumers.consumers.keys().cloned().collect()
+    }
+
     pub(super) fn on_proxy_closed(&self, connection: u64) {
         let mut proxied = self.proxied.lock();
         for (_, number) in proxied.numbers.remove(&connection).into_iter().flatten() {
