@@ -2,6 +2,7 @@
 //! then the loss is counted. Each test sends the requests of an official client, in an order that once broke this rule.
 
 mod dead_letters;
+mod filters;
 mod full_disk;
 mod retries;
 mod skips;

@@ -10,7 +10,7 @@ use super::pop::{Pop, PopContext};
 use super::reads::selector::Expressions;
 use super::schedule::counters::DeliveryCounters;
 use super::schedule::delays::Delays;
-use super::subscriptions::read_history;
+use super::subscriptions::expected_filters;
 use super::timer::Timers;
 use super::transactions::TransactionContext;
 use super::transactions::resolve::Transactions;
@@ -63,7 +63,7 @@ impl Deref for Subsystems {
 impl Subsystems {
     /// Creates the subsystems. Each loads its state from the log when it is first used.
     pub fn new(catalog: Arc<Catalog>) -> Subsystems {
-        read_history::expect_consumers(&catalog);
+        expected_filters::on_start(&catalog);
 
         let stats = Arc::new(Stats::default());
         let memory = catalog.budgets.memory.clone();

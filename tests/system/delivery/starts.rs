@@ -22,7 +22,7 @@ use crate::failover::damage::OTHER_BOOT;
 const OLD_TOPICS: &[(&str, &str)] = &[("newTopicMillis", "0")];
 
 /// Waits until a master knows that the consumer groups are not new.
-fn wait_for_start_times(master: &mut Wire, groups: &[&str]) {
+pub fn wait_for_start_times(master: &mut Wire, groups: &[&str]) {
     for group in groups {
         until("the start time to be copied", || {
             let reply =

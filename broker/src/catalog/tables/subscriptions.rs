@@ -188,14 +188,15 @@ impl Subscriptions {
         pending.map(|(key, entry)| (key.clone(), entry.subscription.pending_resets.clone())).collect()
     }
 
-    /// Returns the keys whose read history has several current filters, with those filters.
-    pub fn differing_filters(&self) -> Vec<(Arc<str>, Vec<Filter>)> {
-        let differing = |(key, entry): (&Arc<str>, &Entry)| {
+    /// Returns the keys whose consumers skip messages, with their current filters.
+    pub fn current_filters(&self) -> Vec<(Arc<str>, Vec<Filter>)> {
+        let everything = Filter::new("", "");
+        let current = |(key, entry): (&Arc<str>, &Entry)| {
             let history = entry.subscription.history.as_ref()?;
-            history.current_filters().nth(1)?;
+            history.current_filters().find(|filter| **filter != everything)?;
             Some((key.clone(), history.current_filters().cloned().collect()))
         };
-        self.inner.lock().table.iter().filter_map(differing).collect()
+        self.inner.lock().table.iter().filter_map(current).collect()
     }
 
     /// Returns the number of subscriptions.
@@ -318,7 +319,8 @@ impl Subscriptions {
             }
 
             let listed = if query.starts_only {
-                Subscription { start: entry.subscription.start, ..Subscription::default() }
+                let history = entry.subscription.history.as_ref().and_then(differing_filters);
+                Subscription { start: entry.subscription.start, history, ..Subscription::default() }
             } else {
                 entry.subscription.clone()
             };
@@ -538,6 +540,14 @@ impl Inner {
         };
         keys.into_iter().map(with_value).collect()
     }
+}
+
+/// Returns a history with nothing but the current filters, if there are several.
+fn differing_filters(history: &ReadHistory) -> Option<ReadHistory> {
+    history.current_filters().nth(1)?;
+
+    let current = history.filters.iter().filter(|known| known.ended_ms.is_none());
+    Some(ReadHistory { filters: current.cloned().collect(), ..ReadHistory::default() })
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use tracing::warn;
 use super::RoleContext;
 use crate::base::offsets::Queues;
 use crate::catalog::tables::topics::read_write_topic;
-use crate::messaging::subscriptions::read_history;
+use crate::messaging::subscriptions::expected_filters;
 use crate::messaging::{dead_letters, mqtt};
 
 /// Recreates missing topics and clamps consumer offsets to the ends of their queues. If the log may have lost its end,
@@ -28,7 +28,7 @@ pub fn reconcile_with_log(context: &RoleContext) -> io::Result<()> {
         make_write_queues_readable(context);
     }
 
-    read_history::expect_consumers(context);
+    expected_filters::on_promotion(context);
 
     let is_in_doubt = context.may_lack_tail.swap(false, Ordering::SeqCst) || is_lossy_election(context);
     let follows_log = context.failover.is_some() && context.role.link().applied.is_current() && !is_in_doubt;

@@ -1,6 +1,7 @@
 //! Copies start times from the masters of the other broker groups (GET_SUBSCRIPTIONS). A broker group that is added
 //! later, that gets a topic later, or that was down when a consumer group started, learns here that the group is not new.
-//! It needs neither the operator nor a running consumer for that.
+//! It needs neither the operator nor a running consumer for that. In the same way, it learns the filters of a group whose
+//! members differ.
 //!
 //! A master asks all others while it, or one of its topics, is new, and after it was cut off. Otherwise it asks
 //! [`MASTERS_PER_ROUND`] in turn, so that an idle master costs the same in a cluster of any size. Masters also pass on
@@ -17,7 +18,7 @@ use remoting::ticks;
 use tokio::time::sleep;
 use tracing::debug;
 
-use super::start_time;
+use super::{expected_filters, start_time};
 use crate::base::clock::{blocking, now_ms};
 use crate::catalog::handover::Fact;
 use crate::catalog::state::Catalog;
@@ -79,6 +80,8 @@ pub async fn run(catalog: &Catalog, peers: &Peers) {
     let inherited_ms = Fact::CutOffSince.get(catalog).and_then(|text| text.parse().ok());
     let mut informed_ms = inherited_ms.unwrap_or_else(now_ms);
     catalog.uninformed.set(Some(informed_ms));
+    // Again, because a broker can take seconds from its promotion until it serves.
+    blocking(|| expected_filters::on_promotion(catalog));
 
     let mut sources = Sources::default();
     let mut ask_all_until = began + ASK_ALL_FOR;
@@ -93,8 +96,9 @@ pub async fn run(catalog: &Catalog, peers: &Peers) {
         let reach = if is_waiting || Instant::now() < ask_all_until { Reach::All } else { Reach::NextInTurn };
         let round_ms = now_ms();
         let responded = round(catalog, peers, &mut sources, reach).await;
-        // When it is reachable again, consumers may soon come whose groups have started meanwhile.
+        // When it is reachable again, consumers may soon come whose groups have started, or changed a filter, meanwhile.
         if responded == Responded::Nobody {
+            sources.by_name.values_mut().for_each(|source| source.cursor = SubscriptionCursor::default());
             ask_all_until = Instant::now() + ASK_ALL_FOR;
         }
 
@@ -249,6 +253,11 @@ fn adopt(catalog: &Catalog, page: &SubscriptionPage, requested_ms: i64) {
     let subscriptions = &catalog.offsets.subscriptions;
     let mut has_changed = false;
     for (key, subscription) in &page.subscriptions {
+        // A master of release 0.3 may send the whole history.
+        if let Some(history) = subscription.history.as_ref().filter(|it| it.current_filters().count() > 1) {
+            expected_filters::expect(catalog, key, history.current_filters());
+        }
+
         let Some(((topic, group), start)) = key.rsplit_once('@').zip(subscription.start) else { continue };
         let theirs = RemoteStart {
             start,

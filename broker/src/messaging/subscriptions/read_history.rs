@@ -4,7 +4,6 @@
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::Instant;
 
 use protocol::bodies::heartbeat::{ConsumeType, HeartbeatData, MessageModel};
 use protocol::bodies::read_history::{Filter, Gap, GapCause, ReadHistory};
@@ -64,18 +63,6 @@ pub fn on_model(catalog: &Catalog, group: &str, topic: &str, model: MessageModel
 
     if since_ms != stored && has_filters(topic) {
         edit(catalog, group, topic, |history| history.broadcasting_since_ms = since_ms);
-    }
-}
-
-/// Makes the filters of the groups whose members differed count until those members have had time to connect. A broker
-/// that has just started or become the master would otherwise let the first one skip the messages of the others.
-pub fn expect_consumers(catalog: &Catalog) {
-    let now = Instant::now();
-    for (key, filters) in catalog.offsets.subscriptions.differing_filters() {
-        let Some((topic, group)) = key.rsplit_once('@') else { continue };
-        for Filter { kind, expression } in &filters {
-            catalog.clients.expect_filter(group, topic, FilterText { kind, expression }, now);
-        }
     }
 }
 

@@ -14,7 +14,7 @@ use crate::catalog::tables::readers::FilterText;
 use crate::catalog::tables::usage::string_bytes;
 
 /// How long a filter still counts after its last consumer was disconnected. Clients send a heartbeat every 30 s.
-pub const RECONNECT_TIME: Duration = Duration::from_secs(40);
+const RECONNECT_TIME: Duration = Duration::from_secs(40);
 /// Proxies of release 0.3 register only this many characters of a filter.
 const CUT_LENGTH: usize = 512;
 /// Approximate memory of a filter without its strings.
@@ -289,7 +289,7 @@ impl Clients {
         if !is_member {
             let known = table.claims(group, topic).find(|filter| filter.digest == digest).cloned();
             let create = || Filter::new(&self.proxied_budget, subscription(topic, text), true);
-            table.linger(group, known.map_or_else(create, Ok)?, Instant::now());
+            table.linger(group, known.map_or_else(create, Ok)?, Instant::now() + RECONNECT_TIME);
         }
         Ok(())
     }
@@ -314,9 +314,10 @@ impl Clients {
     }
 
     /// Lets a filter count until its consumer has had time to connect to this broker.
-    pub fn expect_filter(&self, group: &str, topic: &str, text: FilterText<'_>, now: Instant) {
-        if let Ok(filter) = Filter::new(&self.budget, subscription(topic, text), true) {
-            self.inner.lock().linger(group, filter, now);
+    pub fn expect_filter(&self, group: &str, topic: &str, text: FilterText<'_>, until: Instant) {
+        // Not the budget of heartbeats, which a new master must not reject because of groups that have long stopped.
+        if let Ok(filter) = Filter::new(&self.proxied_budget, subscription(topic, text), true) {
+            self.inner.lock().linger(group, filter, until);
         }
     }
 }
@@ -350,14 +351,18 @@ impl Inner {
         let filters = member.into_iter().flat_map(|member| &member.filters).map(|own| &own.filter);
 
         for filter in Vec::from_iter(filters.filter(|filter| filter.is_claim && has_rival(filter)).cloned()) {
-            self.linger(group, filter, now);
+            self.linger(group, filter, now + RECONNECT_TIME);
         }
     }
 
-    fn linger(&mut self, group: &str, filter: Arc<Filter>, now: Instant) {
+    fn linger(&mut self, group: &str, filter: Arc<Filter>, until: Instant) {
         let filters = self.lingering.entry(group.to_owned()).or_default();
-        filters.retain(|(known, _)| known.digest != filter.digest || known.data.topic != filter.data.topic);
-        filters.push((filter, now + RECONNECT_TIME));
+        let is_same = |known: &Filter| known.digest == filter.digest && known.data.topic == filter.data.topic;
+
+        match filters.iter_mut().find(|(known, _)| is_same(known)) {
+            Some((_, known_until)) => *known_until = until.max(*known_until),
+            None => filters.push((filter, until)),
+        }
     }
 
     pub(super) fn expire_filters(&mut self, now: Instant) {
