@@ -63,7 +63,7 @@ impl Deref for Subsystems {
 impl Subsystems {
     /// Creates the subsystems. Each loads its state from the log when it is first used.
     pub fn new(catalog: Arc<Catalog>) -> Subsystems {
-        expected_filters::on_start(&catalog);
+        expected_filters::expect_known(&catalog);
 
         let stats = Arc::new(Stats::default());
         let memory = catalog.budgets.memory.clone();

@@ -74,6 +74,10 @@ fn scale_out(cluster: &mut Cluster) {
 
 /// Checks that on the added broker group, only the consumer group whose members differ waits.
 fn assert_only_g_waits(cluster: &Cluster) {
+    // The start time of a new consumer group shows when the added master has asked the other one.
+    let _marker = join(&cluster.broker(0), "Marker", "*");
+    wait_for_start_times(&mut Wire::to(&cluster.broker(1)), &["Marker"]);
+
     let mut old = join(&cluster.broker(1), "G", "paid");
     let mut uniform = join(&cluster.broker(1), "Uniform", "paid");
 
@@ -92,6 +96,16 @@ fn an_added_broker_group_knows_the_filter_of_a_canary() {
 }
 
 #[test]
+fn an_added_broker_group_learns_the_filter_of_a_consumer_whose_route_lacks_it() {
+    let (mut cluster, _old) = with_old_consumers();
+    scale_out(&mut cluster);
+
+    let _new = join(&cluster.broker(0), "G", "paid || refunded");
+
+    assert_only_g_waits(&cluster);
+}
+
+#[test]
 fn a_restarted_broker_group_knows_a_filter_that_only_the_others_have_seen() {
     let (mut cluster, _old) = with_old_consumers();
     scale_out(&mut cluster);
@@ -99,11 +113,8 @@ fn a_restarted_broker_group_knows_a_filter_that_only_the_others_have_seen() {
 
     cluster.process(&added).unwrap().signal(Signal::STOP);
     let _new = join(&cluster.broker(0), "G", "paid || refunded");
-    // Its start time shows when the restarted master has asked the other one.
-    let _marker = join(&cluster.broker(0), "Marker", "*");
     cluster.kill(&added);
     cluster.wait_ready(&added);
-    wait_for_start_times(&mut Wire::to(&cluster.broker(1)), &["Marker"]);
 
     assert_only_g_waits(&cluster);
 }

@@ -298,7 +298,7 @@ impl Subscriptions {
             .collect()
     }
 
-    /// Returns the subscriptions that were added, or got another start time, after the cursor of a query.
+    /// Returns the subscriptions that were added, or got another start time or filter, after the cursor of a query.
     pub fn page(&self, query: &SubscriptionQuery, now_ms: i64) -> SubscriptionPage {
         let after = if query.cursor.process == self.process { query.cursor.after } else { 0 };
         let inner = self.inner.lock();
@@ -460,7 +460,7 @@ impl Inner {
             self.has_moves.store(true, Relaxed);
         }
 
-        let has_new_start = old.is_none_or(|old| old.start != new.start);
+        let is_news = old.is_none_or(|old| old.start != new.start || has_new_filter(old, &new));
         if new.deleted_unread.or(new.skipped).is_some() {
             self.with_losses.insert(key.to_owned());
         } else {
@@ -477,7 +477,7 @@ impl Inner {
         });
         entry.subscription = new;
 
-        if has_new_start {
+        if is_news {
             self.by_number.remove(&entry.number);
             self.last_number += 1;
             entry.number = self.last_number;
@@ -540,6 +540,14 @@ impl Inner {
         };
         keys.into_iter().map(with_value).collect()
     }
+}
+
+/// Returns whether a change has added a filter to a group that already had one.
+fn has_new_filter(old: &Subscription, new: &Subscription) -> bool {
+    let Some((old, new)) = old.history.as_ref().zip(new.history.as_ref()) else { return false };
+    let is_new = |filter: &Filter| old.current_filters().all(|known| known != filter);
+
+    new.current_filters().nth(1).is_some() && new.current_filters().any(is_new)
 }
 
 /// Returns a history with nothing but the current filters, if there are several.

@@ -28,7 +28,8 @@ pub fn reconcile_with_log(context: &RoleContext) -> io::Result<()> {
         make_write_queues_readable(context);
     }
 
-    expected_filters::on_promotion(context);
+    expected_filters::expect_known(context);
+    expected_filters::expect_unknown(context);
 
     let is_in_doubt = context.may_lack_tail.swap(false, Ordering::SeqCst) || is_lossy_election(context);
     let follows_log = context.failover.is_some() && context.role.link().applied.is_current() && !is_in_doubt;

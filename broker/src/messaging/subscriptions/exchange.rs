@@ -8,6 +8,8 @@
 //! what they have copied.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use client::{Client, RequestError, replica};
@@ -36,6 +38,8 @@ const ASK_ALL_FOR: Duration = Duration::from_secs(35);
 const REJECTED_PAUSE: Duration = Duration::from_secs(60);
 /// For how long a new master waits for all other masters. Then one suffices, because masters pass on what they have copied.
 const MAX_WAIT: Duration = Duration::from_secs(60);
+/// For how long a new master holds back consumers with a filter while no other master has responded.
+const MAX_FILTER_WAIT: Duration = Duration::from_secs(7);
 /// A stored start time is replaced only by one that is this much earlier. Each copy is early by the time that its
 /// request took, so two masters would otherwise move a start time back without end.
 const TOLERANCE_MS: i64 = 10_000;
@@ -56,6 +60,10 @@ struct Sources {
     by_name: BTreeMap<String, Source>,
     /// Those that have not had their turn since the last lookup.
     turns: VecDeque<String>,
+    /// Until then, a consumer may have a route without this master.
+    unrouted_until: Option<Instant>,
+    /// Whether no name server responded to the last lookup.
+    is_isolated: bool,
 }
 
 /// The masters that a round asks.
@@ -76,14 +84,26 @@ enum Responded {
 
 /// Copies start times until it is cancelled.
 pub async fn run(catalog: &Catalog, peers: &Peers) {
+    let has_heard = AtomicBool::new(false);
+    let hold_back_consumers = async {
+        let began = Instant::now();
+        while !has_heard.load(Relaxed) && began.elapsed() < MAX_FILTER_WAIT {
+            blocking(|| expected_filters::expect_unknown(catalog));
+            sleep(SHORT_INTERVAL).await;
+        }
+    };
+
+    tokio::join!(hold_back_consumers, run_rounds(catalog, peers, &has_heard));
+}
+
+/// Sets `has_heard` when this master has what another one knows, or there is no other.
+async fn run_rounds(catalog: &Catalog, peers: &Peers, has_heard: &AtomicBool) {
     let began = Instant::now();
     let inherited_ms = Fact::CutOffSince.get(catalog).and_then(|text| text.parse().ok());
     let mut informed_ms = inherited_ms.unwrap_or_else(now_ms);
     catalog.uninformed.set(Some(informed_ms));
-    // Again, because a broker can take seconds from its promotion until it serves.
-    blocking(|| expected_filters::on_promotion(catalog));
 
-    let mut sources = Sources::default();
+    let mut sources = Sources { unrouted_until: Some(began + ASK_ALL_FOR), ..Sources::default() };
     let mut ask_all_until = began + ASK_ALL_FOR;
     let mut is_waiting = true;
     loop {
@@ -96,9 +116,9 @@ pub async fn run(catalog: &Catalog, peers: &Peers) {
         let reach = if is_waiting || Instant::now() < ask_all_until { Reach::All } else { Reach::NextInTurn };
         let round_ms = now_ms();
         let responded = round(catalog, peers, &mut sources, reach).await;
-        // When it is reachable again, consumers may soon come whose groups have started, or changed a filter, meanwhile.
+        has_heard.fetch_or(responded != Responded::Nobody, Relaxed);
+        // When it is reachable again, consumers may soon come whose groups have started meanwhile.
         if responded == Responded::Nobody {
-            sources.by_name.values_mut().for_each(|source| source.cursor = SubscriptionCursor::default());
             ask_all_until = Instant::now() + ASK_ALL_FOR;
         }
 
@@ -117,7 +137,11 @@ pub async fn run(catalog: &Catalog, peers: &Peers) {
         sleep(SHORT_INTERVAL).await;
         // After the pause, because the first call lists all offsets, and a slave that joins would wait for their lock.
         record_established(catalog);
-        while !is_waiting && ended.elapsed() < INTERVAL && !catalog.topics.has_created() {
+        while !is_waiting
+            && !sources.is_isolated
+            && ended.elapsed() < INTERVAL
+            && !catalog.topics.has_created()
+        {
             ticks::next(SHORT_INTERVAL).await;
         }
     }
@@ -142,11 +166,18 @@ fn record_established(catalog: &Catalog) {
 /// Copies from several masters at once.
 async fn round(catalog: &Catalog, peers: &Peers, sources: &mut Sources, reach: Reach) -> Responded {
     if sources.needs_lookup(reach) {
-        let Some(groups) = peers.groups(catalog).await else { return Responded::Nobody };
+        let groups = peers.groups(catalog).await;
+        sources.is_isolated = groups.is_none();
+        let Some(groups) = groups else {
+            sources.unrouted_until = Some(Instant::now() + ASK_ALL_FOR);
+            return Responded::Nobody;
+        };
         sources.on_lookup(&catalog.config.name, groups);
     }
 
-    let copies = sources.take_turns(reach).map(|source| source.copy(catalog, peers));
+    // Otherwise all consumers register here themselves, and a copied filter could only outlast its consumers.
+    let wants_filters = sources.unrouted_until.is_some_and(|until| Instant::now() < until);
+    let copies = sources.take_turns(reach).map(|source| source.copy(catalog, peers, wants_filters));
     let results = join_all(copies).await;
     match results.iter().flatten().count() {
         // The name servers forget a broker group that is down.
@@ -195,14 +226,14 @@ impl Source {
     }
 
     /// Copies the new start times of one master. Returns `None` if it does not respond.
-    async fn copy(&mut self, catalog: &Catalog, peers: &Peers) -> Option<()> {
+    async fn copy(&mut self, catalog: &Catalog, peers: &Peers, wants_filters: bool) -> Option<()> {
         let master = self.master.as_deref()?;
         if self.paused_until.is_some_and(|until| Instant::now() < until) {
             return Some(());
         }
 
         let client = peers.connect(master).await?;
-        if let Err(e) = self.copy_from(catalog, &client).await {
+        if let Err(e) = self.copy_from(catalog, &client, wants_filters).await {
             debug!(master = client.addr(), "start times not copied: {e}");
             e.response_code()?;
             self.paused_until = Some(Instant::now() + REJECTED_PAUSE);
@@ -210,20 +241,26 @@ impl Source {
         Some(())
     }
 
-    async fn copy_from(&mut self, catalog: &Catalog, client: &Client) -> Result<(), RequestError> {
+    async fn copy_from(
+        &mut self,
+        catalog: &Catalog,
+        client: &Client,
+        wants_filters: bool,
+    ) -> Result<(), RequestError> {
         let mut query = SubscriptionQuery { starts_only: true, ..SubscriptionQuery::default() };
         match &self.new_topics {
             Created::Many => self.cursor = SubscriptionCursor::default(),
             Created::Named(topics) if topics.is_empty() || self.cursor.after == 0 => {}
             Created::Named(topics) => {
                 let mut of_topics = SubscriptionQuery { topics: topics.clone(), ..query.clone() };
-                copy_pages(catalog, client, &mut of_topics).await?;
+                copy_pages(catalog, client, &mut of_topics, true).await?;
             }
         }
+        let includes_new_topics = self.cursor.after == 0 && self.new_topics != Created::NONE;
         self.new_topics = Created::NONE;
 
         query.cursor = self.cursor;
-        let copied = copy_pages(catalog, client, &mut query).await;
+        let copied = copy_pages(catalog, client, &mut query, wants_filters || includes_new_topics).await;
         self.cursor = query.cursor;
         copied
     }
@@ -234,10 +271,14 @@ async fn copy_pages(
     catalog: &Catalog,
     client: &Client,
     query: &mut SubscriptionQuery,
+    wants_filters: bool,
 ) -> Result<(), RequestError> {
     loop {
         let requested_ms = now_ms();
         let page = replica::subscription_page(client, query).await?;
+        if wants_filters {
+            adopt_filters(catalog, &page);
+        }
         if !page.subscriptions.is_empty() {
             blocking(|| adopt(catalog, &page, requested_ms));
         }
@@ -249,15 +290,17 @@ async fn copy_pages(
     }
 }
 
+fn adopt_filters(catalog: &Catalog, page: &SubscriptionPage) {
+    for (key, subscription) in &page.subscriptions {
+        let filters = subscription.history.iter().flat_map(|history| history.current_filters());
+        expected_filters::expect(catalog, key, &Vec::from_iter(filters.cloned()));
+    }
+}
+
 fn adopt(catalog: &Catalog, page: &SubscriptionPage, requested_ms: i64) {
     let subscriptions = &catalog.offsets.subscriptions;
     let mut has_changed = false;
     for (key, subscription) in &page.subscriptions {
-        // A master of release 0.3 may send the whole history.
-        if let Some(history) = subscription.history.as_ref().filter(|it| it.current_filters().count() > 1) {
-            expected_filters::expect(catalog, key, history.current_filters());
-        }
-
         let Some(((topic, group), start)) = key.rsplit_once('@').zip(subscription.start) else { continue };
         let theirs = RemoteStart {
             start,

@@ -32,7 +32,7 @@ pub struct ReadHistory {
     pub broadcasting_since_ms: Option<i64>,
 }
 
-/// A consumer's filter. The default stands for one that is too long to store.
+/// A consumer's filter. One that is too long to store has an empty `kind`, and a checksum in place of its expression.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Filter {
@@ -79,7 +79,8 @@ impl Filter {
     /// Returns the stored form of a filter from a request.
     pub fn new(kind: &str, expression: &str) -> Filter {
         if kind.len() + expression.len() > MAX_EXPRESSION_BYTES {
-            return Filter::default();
+            let checksum = crc32fast::hash(expression.as_bytes());
+            return Filter { kind: String::new(), expression: checksum.to_string() };
         }
 
         let expression = expression.trim();
@@ -281,5 +282,16 @@ mod tests {
             [1, 2, 4, 5, 9].map(|at| history.gap_at(0, at).is_some()),
             [false, true, true, false, false]
         );
+    }
+
+    #[test]
+    fn filters_that_are_too_long_to_store_still_differ() {
+        let mut history = ReadHistory::default();
+        for tag in ["a", "b", "a"] {
+            history.on_filter(&Filter::new("TAG", &tag.repeat(MAX_EXPRESSION_BYTES)), 0);
+        }
+
+        let kinds = Vec::from_iter(history.current_filters().map(|filter| filter.kind.as_str()));
+        assert_eq!(kinds, ["", ""]);
     }
 }

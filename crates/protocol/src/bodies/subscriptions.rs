@@ -259,7 +259,7 @@ impl LossCount {
 pub struct SubscriptionQuery {
     #[serde(flatten)]
     pub cursor: SubscriptionCursor,
-    /// Asks for nothing but start times.
+    /// Asks only for start times, and for the current filters of a group that has several.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub starts_only: bool,
     /// Asks only for these topics, unless there are none.
