@@ -1,6 +1,7 @@
 package ledger;
 
 import java.nio.charset.StandardCharsets;
+import java.util.List;
 import java.util.concurrent.locks.LockSupport;
 import org.apache.rocketmq.client.consumer.DefaultLitePullConsumer;
 import org.apache.rocketmq.client.consumer.DefaultMQPushConsumer;
@@ -10,6 +11,7 @@ import org.apache.rocketmq.client.consumer.listener.ConsumeOrderlyStatus;
 import org.apache.rocketmq.client.consumer.listener.MessageListenerConcurrently;
 import org.apache.rocketmq.client.consumer.listener.MessageListenerOrderly;
 import org.apache.rocketmq.client.exception.MQClientException;
+import org.apache.rocketmq.client.impl.factory.MQClientInstance;
 import org.apache.rocketmq.common.filter.ExpressionType;
 import org.apache.rocketmq.common.message.Message;
 import org.apache.rocketmq.common.message.MessageExt;
@@ -18,6 +20,7 @@ import org.apache.rocketmq.common.message.MessageQueue;
 /** The consumers of the remoting client. By default, a listener gets one message per call. */
 record RemotingConsumers(Addresses addresses) {
     private static final long HEARTBEAT_PAUSE_NS = 10_000_000;
+    private static final long MEMBERS_PAUSE_NS = 200_000_000;
     private static final MessageSelector EVERYTHING = MessageSelector.byTag("*");
 
     static String id(Message message) {
@@ -44,6 +47,9 @@ record RemotingConsumers(Addresses addresses) {
         if (!ExpressionType.isTagType(filter.getExpressionType())) {
             announce(consumer);
         }
+        if (filter != EVERYTHING) {
+            awaitFirstHeartbeat(consumer, group.topic.title());
+        }
         return consumer::shutdown;
     }
 
@@ -55,6 +61,19 @@ record RemotingConsumers(Addresses addresses) {
     private static void announce(DefaultMQPushConsumer consumer) {
         while (!consumer.getDefaultMQPushConsumerImpl().getmQClientFactory().sendHeartbeatToAllBrokerWithLock()) {
             LockSupport.parkNanos(HEARTBEAT_PAUSE_NS);
+        }
+    }
+
+    /** On a busy machine, start() can return without a heartbeat. No broker knows the filter until the next one, within 30 s. */
+    @SuppressWarnings("deprecation")
+    static void awaitFirstHeartbeat(DefaultMQPushConsumer consumer, String topic) {
+        MQClientInstance client = consumer.getDefaultMQPushConsumerImpl().getmQClientFactory();
+        while (true) {
+            List<String> members = client.findConsumerIdList(topic, consumer.getConsumerGroup());
+            if (members != null && members.contains(client.getClientId())) {
+                return;
+            }
+            LockSupport.parkNanos(MEMBERS_PAUSE_NS);
         }
     }
 
@@ -81,6 +100,9 @@ record RemotingConsumers(Addresses addresses) {
                 : ConsumeOrderlyStatus.SUSPEND_CURRENT_QUEUE_A_MOMENT);
 
         consumer.start();
+        if (filter != EVERYTHING) {
+            awaitFirstHeartbeat(consumer, group.topic.title());
+        }
         return consumer::shutdown;
     }
 

@@ -59,6 +59,7 @@ public final class SkewedConsumer {
             return ConsumeConcurrentlyStatus.CONSUME_SUCCESS;
         });
         consumer.start();
+        RemotingConsumers.awaitFirstHeartbeat(consumer, arguments[2]);
         ids.println(STARTED);
 
         System.in.transferTo(OutputStream.nullOutputStream());
