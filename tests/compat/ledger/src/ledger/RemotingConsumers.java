@@ -68,12 +68,17 @@ record RemotingConsumers(Addresses addresses) {
     @SuppressWarnings("deprecation")
     static void awaitFirstHeartbeat(DefaultMQPushConsumer consumer, String topic) {
         MQClientInstance client = consumer.getDefaultMQPushConsumerImpl().getmQClientFactory();
-        while (true) {
-            List<String> members = client.findConsumerIdList(topic, consumer.getConsumerGroup());
-            if (members != null && members.contains(client.getClientId())) {
-                return;
-            }
+        while (!isListed(client, topic, consumer.getConsumerGroup())) {
             LockSupport.parkNanos(MEMBERS_PAUSE_NS);
+        }
+    }
+
+    private static boolean isListed(MQClientInstance client, String topic, String group) {
+        try {
+            List<String> members = client.findConsumerIdList(topic, group);
+            return members != null && members.contains(client.getClientId());
+        } catch (IllegalStateException routeLookupFailed) {
+            return false;
         }
     }
 
